@@ -26,8 +26,6 @@
 Every message says what happened, to what, and what to do.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable
 

@@ -1,7 +1,5 @@
 """Where an installed server has its files."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 PROGRAMS = Path("/opt/raftyard")

@@ -1,7 +1,5 @@
 """The only polling loop. Clients, commands and scenarios wait with it, in real or virtual time."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterator
 from typing import TypeVar

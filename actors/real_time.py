@@ -4,8 +4,6 @@ freezegun replaces the clocks in every module that has imported them, but does n
 version 3, time-machine also stops `time.monotonic` itself, but not `time.perf_counter`.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

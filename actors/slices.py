@@ -1,7 +1,5 @@
 """Long work as generators that yield every few ms, so that a node can do other things in between."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import TypeVar
 

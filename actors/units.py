@@ -1,7 +1,5 @@
 """Units that are used in several packages. Time is in whole nanoseconds internally, and in seconds in interfaces."""
 
-from __future__ import annotations
-
 import re
 
 NS_PER_MS = 1_000_000

@@ -9,8 +9,6 @@ served:
     server.open(8001, NodePort("0", "localhost:8001"))
 """
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import TYPE_CHECKING
 

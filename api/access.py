@@ -1,8 +1,6 @@
 """Describes who sends a request, and what they may do. The Guard identifies the caller, and rights.py decides on that
 basis."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from secrets import token_urlsafe

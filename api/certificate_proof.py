@@ -11,8 +11,6 @@ key is a hash of the token, so neither side learns the token. Somebody in betwee
 and can neither create a proof for it nor use one that it has received.
 """
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """The errors of HTTP, and which of them correspond to the exceptions of a cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Any
 

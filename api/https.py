@@ -1,8 +1,6 @@
 """The first checks of a server that other machines can reach: it refuses unencrypted requests, and proves to clients
 that its certificate is its own."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import TYPE_CHECKING
 

@@ -9,8 +9,6 @@ Arguments have already been validated: bodies have the right type, a port is an 
 Programs implement `Clusters`, too, so its methods stay as they are. A new operation needs none: it goes through `ask`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from typing import Any, Literal, NamedTuple, Protocol
 

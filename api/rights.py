@@ -4,8 +4,6 @@ The rows of operations.py state their own needs, so only the resources in app.py
 table is refused to everybody but administrators.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable, Mapping
 from typing import Any

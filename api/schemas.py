@@ -3,8 +3,6 @@
 Types of bodies (`New…`, `Remove…`) reject unknown fields. Responses may contain more fields than their types.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 import msgspec

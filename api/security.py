@@ -9,8 +9,6 @@ The reasons for the checks (each attack worked in a real browser against a serve
 The Guard also finds out who sends a request (access.py). What they may do depends on the operation (rights.py).
 """
 
-from __future__ import annotations
-
 import hmac
 import ipaddress
 from collections.abc import Callable, Collection, Iterable

@@ -14,8 +14,6 @@ docs/decisions/waitress.md lists. A failed bind leaves an incomplete listener in
 Therefore, sockets are bound here.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 import threading

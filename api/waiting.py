@@ -4,8 +4,6 @@ The wait is split into turns, each of which is one question to the cluster. Betw
 for a moment, and its token is checked again.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -4,8 +4,6 @@ Both sides use today's benchmarks, Python and dependencies, so that only Raftyar
 `.ci/earlier-packages.txt`. Nothing is downloaded, because `.ci/engines run` has no network.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

@@ -4,8 +4,6 @@
 protobuf messages for etcd are encoded below, because etcd's own Python client is not maintained.
 """
 
-from __future__ import annotations
-
 import asyncio
 import json
 import subprocess

@@ -1,7 +1,5 @@
 """A Falcon app on waitress that returns a constant: what any GET costs with these two. Started with a port."""
 
-from __future__ import annotations
-
 import sys
 
 import falcon

@@ -1,7 +1,5 @@
 """Finds the packages that an earlier Raftyard needs instead of the installed ones. `.ci/earlier-packages` gets them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from . import UsageError

@@ -4,8 +4,6 @@ Timers of 2 and of 1,000 actors that each wake once per virtual second, and 1,00
 messages (in SimPy, through one Store each). An event is a wake-up or a received message.
 """
 
-from __future__ import annotations
-
 import importlib.util
 import time
 from collections.abc import Callable, Generator

@@ -3,8 +3,6 @@
 This needs Debian's etcd-server, and grpcio for the clients in _clients.py.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import json

@@ -1,7 +1,5 @@
 """A cluster of Raftyard with a server on each host."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

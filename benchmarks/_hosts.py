@@ -4,8 +4,6 @@ They need `.ci/engines run COMMAND`. The first process of a host holds its names
 others there, as if somebody had pulled the plug.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -3,8 +3,6 @@
 `python -m benchmarks._http` is a server: it says its port on stdout and answers until it is ended.
 """
 
-from __future__ import annotations
-
 import contextlib
 import select
 import socket

@@ -1,7 +1,5 @@
 """Web servers with HTTPS in front of the same replicas: Raftyard's, and HAProxy and Caddy alone. And their clients."""
 
-from __future__ import annotations
-
 import contextlib
 import select
 import shutil

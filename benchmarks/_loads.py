@@ -1,7 +1,5 @@
 """Keeps commands in flight through the public interfaces of `Replicated`: from an actor, and from asyncio."""
 
-from __future__ import annotations
-
 import asyncio
 import time
 from collections.abc import Callable

@@ -4,8 +4,6 @@
 load comes from asyncio in the leader's process, or from _clients.py.
 """
 
-from __future__ import annotations
-
 import asyncio
 import importlib.util
 import json

@@ -7,8 +7,6 @@ single requests, so both settings can be measured. All others keep their default
 from standard input and writes the results to standard output.
 """
 
-from __future__ import annotations
-
 import contextlib
 import importlib.util
 import json

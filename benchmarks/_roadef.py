@@ -4,8 +4,6 @@ The checker follows the rules of the challenge, in plain loops over the instance
 It shares no code with raftyard, so a mistake in our columns cannot make it accept a wrong solution.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A chart of the cost of placing replicas by cluster size. Needs matplotlib, which is not required otherwise."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`raftyard serve` with real runtimes, as a user starts it."""
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -1,7 +1,5 @@
 """Docker Swarm as a peer on the same engine: one node, and tasks that are killed at once when they stop."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

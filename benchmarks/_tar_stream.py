@@ -3,8 +3,6 @@
 `python -m benchmarks._tar_stream receive|send HOST DIRECTORY` ends once everything is on disk.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

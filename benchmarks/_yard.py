@@ -1,7 +1,5 @@
 """A large cluster on the virtual clock, which receives requests through its front door, as from a client."""
 
-from __future__ import annotations
-
 import gc
 import time
 from collections.abc import Callable, Sequence
@@ -196,7 +194,7 @@ def peak_rss_mb() -> int:
         # What ru_maxrss says of a child begins with what its parent held.
         status = Path("/proc/self/status").read_text(encoding="ascii")
         kib = int(status.partition("VmHWM:")[2].split()[0])
-    except (OSError, ValueError, IndexError):
+    except OSError, ValueError, IndexError:
         import resource
 
         kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss

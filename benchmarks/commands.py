@@ -1,7 +1,5 @@
 """How long the daily commands take, beside Docker Compose on the same engine."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

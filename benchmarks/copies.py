@@ -4,8 +4,6 @@ Two equal stacks with MariaDB and SQLite run on three hosts, and one of them get
 `tests/engines/month/build-images` for `blog` and `kiosk`, and `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

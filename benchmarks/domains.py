@@ -4,8 +4,6 @@ Clients keep their connections, and a WebSocket to another service stays open. R
 HAProxy, but no container engine.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading
@@ -81,7 +79,7 @@ class Clients:
                     self.answered += is_fine
                     self.failed += not is_fine
                 is_kept = True
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 with self._lock:
                     self.repeated += is_kept
                     self.failed += not is_kept

@@ -6,8 +6,6 @@ the same as `live` with SQLite files: the client is asyncio in the leader's proc
 PySyncObj has, but it never syncs its journal, so only its speed is comparable, not its durability.
 """
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import ExitStack
 from tempfile import TemporaryDirectory

@@ -8,8 +8,6 @@ runs alternately in the same way, with its default timeout and with ours. Finall
 the state machine, and no election should take place.
 """
 
-from __future__ import annotations
-
 import signal
 import threading
 import time

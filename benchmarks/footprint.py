@@ -6,8 +6,6 @@ a host count, minus the figures of Docker alone. Raftyard also serves a port and
 further setup has taken the same project, without the domain, over from Docker Compose. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

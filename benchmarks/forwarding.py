@@ -5,8 +5,6 @@ The load is that of the benchmark `proxy`, and datagrams that a replica sends ba
 clocks of other processes.
 """
 
-from __future__ import annotations
-
 import contextlib
 import socket
 from collections.abc import Callable, Iterator

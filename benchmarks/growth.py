@@ -3,8 +3,6 @@
 Each figure is given for several sizes. It should stay the same.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -5,8 +5,6 @@ containers as the service has replicas. To lose the host of the leader, all of i
 default settings, and run on fresh hosts each time. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from typing import Any

@@ -4,8 +4,6 @@ The image is built on one host, and runs on two. Everything that arrives at the 
 Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -6,8 +6,6 @@ PySyncObj always has three processes, with the client in the leader's, where it 
 default settings and, for a single command, also without batching, as it advises.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable

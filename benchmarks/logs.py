@@ -1,7 +1,5 @@
 """Reading and searching a long log with `raftyard logs`, beside `docker compose logs` of the same container."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

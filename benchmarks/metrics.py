@@ -1,7 +1,5 @@
 """What GET /metrics costs in a cluster with 1,000 services and 10,000 replicas, on the virtual clock."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftyard.actors import OrchestratorSettings, Virtual, start_orchestrator

@@ -5,8 +5,6 @@ One TCP connection at a time sends as much as possible, in turn. Then a service 
 when the replicas of another service there and on the third host get its answer by name. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import subprocess

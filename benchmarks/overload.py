@@ -5,8 +5,6 @@ state machine 10 ms. The requests have the default timeout, and arrive at a fixe
 answered.
 """
 
-from __future__ import annotations
-
 import asyncio
 import secrets
 import time

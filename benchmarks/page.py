@@ -11,8 +11,6 @@ it says more about the machine. `task_cpu_ms` does not depend on that: it is the
 page's main thread, for whose end a key may have to wait.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

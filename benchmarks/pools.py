@@ -3,8 +3,6 @@
 Source and target share one engine, and rounds follow each other without a pause. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import subprocess

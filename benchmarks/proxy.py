@@ -6,8 +6,6 @@ the same call, in turn, in TCP mode with one thread, which is what our proxy doe
 process's CPU clock.
 """
 
-from __future__ import annotations
-
 import contextlib
 import shutil
 import socket

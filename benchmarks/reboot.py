@@ -3,8 +3,6 @@
 The machine is that of the tests: namespaces with systemd, Docker and an installed Raftyard. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

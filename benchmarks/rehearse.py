@@ -3,8 +3,6 @@
 The time is that of the whole command with its child processes, including Python's start and Docker Compose.
 """
 
-from __future__ import annotations
-
 import json
 import resource
 import subprocess

@@ -3,8 +3,6 @@
 Every request writes to the database, and the workload says where. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess
@@ -150,7 +148,7 @@ def visit_site(port: int) -> Visit:
     try:
         with urllib.request.urlopen(f"http://127.0.0.1:{port}/", timeout=600) as answer:
             has_succeeded = b"CALL" in answer.read()
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         has_succeeded = False
     return Visit(time.monotonic() - began_s, has_succeeded)
 

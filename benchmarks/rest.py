@@ -13,8 +13,6 @@ connections.
 and each client's time runs from the moment before the request that does so to the moment when it has read the event.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

@@ -4,8 +4,6 @@ It always has five nodes and the same single service. A restart applies the entr
 server is killed at several ages. `used_of_new` compares the slowest of these restarts with the median of a new server.
 """
 
-from __future__ import annotations
-
 from contextlib import closing
 from tempfile import TemporaryDirectory
 from typing import Any

@@ -6,8 +6,6 @@ calls at a time as it makes), and the same service in Docker Swarm. Then a servi
 time ends when its successor answers. Last, the CPU time of a request through a published port, beside HAProxy.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

@@ -4,8 +4,6 @@ Everything is the product, on the virtual clock, with all nodes in this one proc
 replicated log of five voters, the control loop, thousands of workers with their agents. CPU seconds are of all of it.
 """
 
-from __future__ import annotations
-
 import gc
 import multiprocessing
 import time

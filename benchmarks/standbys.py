@@ -4,8 +4,6 @@ All three are services of one stack on three hosts, and take turns. Afterwards, 
 must not cause an election. Requires `.ci/newest-postgres` and `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -2,8 +2,6 @@
 and with a public address. It needs root, and only changes a network namespace of its own.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 from typing import Any

@@ -1,7 +1,5 @@
 """How long `raftyard up` takes to start and to release a project, beside Docker Compose on the same engine."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

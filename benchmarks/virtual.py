@@ -4,8 +4,6 @@ The cluster is a whole orchestrator: front door, nodes, links, agents, control l
 after every step of every node. At 100 proposals a second each is a command to the leader that changes nothing.
 """
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from typing import Any

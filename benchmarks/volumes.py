@@ -4,8 +4,6 @@ Once, the volume has a single file, of which every second MiB is a hole, and onc
 them all the time. It pauses from the end of its container until the next one starts. Requires `.ci/engines run`.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import shutil

@@ -4,8 +4,6 @@ Equal code gives equal counts, however busy the machine is, so `.ci/run` can fai
 hide in their noise. Counts miss the time in native code and in the kernel, and differ between versions of Python.
 """
 
-from __future__ import annotations
-
 import cProfile
 import json
 import re

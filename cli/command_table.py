@@ -4,8 +4,6 @@ A command is only imported when it is used. Its function has the name of the com
 fits on one line of the help.
 """
 
-from __future__ import annotations
-
 Sections = dict[str, dict[str, tuple[str, str]]]
 """The module and the summary of each command, by heading and name."""
 

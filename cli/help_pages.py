@@ -1,7 +1,5 @@
 """`raftyard --help`, `help` and `version`. The lists of commands are written without importing any command."""
 
-from __future__ import annotations
-
 import click
 
 from .command_table import EVERYDAY, OTHERS, Sections

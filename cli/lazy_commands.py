@@ -1,7 +1,5 @@
 """Commands that are imported when somebody uses them, so that the program starts without the others."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, MutableMapping
 from importlib import import_module
 

@@ -1,7 +1,5 @@
 """The command `raftyard` itself: its options, and how it finds the commands of `command_table.py`."""
 
-from __future__ import annotations
-
 import atexit
 import gc
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The options of commands that start a server or use its data. They may also precede the name of the command."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Reads and edits the text of a settings file. It has the syntax of python-dotenv, like every `.env` of a server."""
 
-from __future__ import annotations
-
 import io
 import re
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Ctrl-C and SIGTERM: a command ends with an exception, so that its resources are released; a server waits for them."""
 
-from __future__ import annotations
-
 import atexit
 import signal
 import socket

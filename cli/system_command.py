@@ -1,7 +1,5 @@
 """Runs the programs of the system that an installation needs."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path

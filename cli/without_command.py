@@ -1,7 +1,5 @@
 """Decides whether `raftyard` without arguments starts a server, or prints help."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """Fits lines into a terminal without cutting words or commands. Files and other programs get whole lines."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

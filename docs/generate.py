@@ -15,8 +15,6 @@ A comment in a page says what belongs in the table below it:
 The dictionary types of specs and settings are written, too: see generate_types.py.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import runpy

@@ -1,7 +1,5 @@
 """Writes the dictionary types that editors check, from the structs that the server reads. generate.py calls this."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import NoneType, UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin

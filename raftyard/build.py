@@ -1,7 +1,5 @@
 """Identifies this build of Raftyard by its files, so that builds between two releases can be told apart."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator
 from functools import cache

@@ -1,7 +1,5 @@
 """Keeps printed text from controlling a terminal."""
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Removes the codes with which programs colour their output for a terminal."""
 
-from __future__ import annotations
-
 import re
 
 _CODES = re.compile(r"\x1b(?:\[[0-9;:?]{0,64}[A-Za-z]|\(B)")

@@ -1,8 +1,6 @@
 """Why a service does not run as it should. The state derives these causes when it is asked, in
 `state/queries/waiting_reasons.py`."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Records whether a killed replica or its host ran out of memory, in the first line of the replica's stored reason."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 

@@ -4,8 +4,6 @@ if the kind is unknown.
 The names of a kind and of its fields are the format: a released kind keeps them, and only gains fields with defaults.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from typing import Any
 
@@ -32,7 +30,7 @@ def unpack_cause(packed: bytes, text: str) -> Cause:
         return decode_any(text)
     try:
         return _from_plain(msgspec.json.decode(packed))
-    except (msgspec.DecodeError, KeyError, TypeError, RecursionError):
+    except msgspec.DecodeError, KeyError, TypeError, RecursionError:
         return decode_any(text)
 
 

@@ -7,8 +7,6 @@ versions recognize them. Never change one. To reword a message, change its sente
 The list of formats is closed, because reading a sentence back loses data. Newer kinds travel as values (`packed.py`).
 """
 
-from __future__ import annotations
-
 import re
 import shlex
 from functools import cache

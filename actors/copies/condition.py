@@ -1,7 +1,5 @@
 """How well a stack with copies is protected, for everything that shows it to users."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Decides the next step of a pool, and says why."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
 

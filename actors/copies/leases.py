@@ -5,8 +5,6 @@ starts counts from its start. A refused connection to its server therefore promi
 frozen server, which counts from when it continues. `programs/fence` takes the part of a source's missing server.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 RENEW_MS = 2_000

@@ -1,7 +1,5 @@
 """What the leader tells each host of a pool, and what the hosts report."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

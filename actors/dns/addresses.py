@@ -1,7 +1,5 @@
 """Says which host an IP address belongs to, and selects the addresses that records may get."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Sequence
 from ipaddress import ip_address

@@ -1,7 +1,5 @@
 """The interface through which DNS management reaches the network and the providers. All calls block."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """The `DnsWorld` of a live server: its interfaces, its resolver, and the providers."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

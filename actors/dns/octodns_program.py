@@ -4,8 +4,6 @@ It runs as a program of its own, so the server never loads octoDNS. Plans are bu
 would delete every record that it is not told about.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import json
 import sys

@@ -3,8 +3,6 @@
 An installed server cannot write to its program, and each upgrade replaces that. These folders outlast upgrades.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

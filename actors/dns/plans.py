@@ -1,7 +1,5 @@
 """Decides which record sets of a zone are ours, and which addresses they should have. No set is ever emptied."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from typing import NamedTuple
 

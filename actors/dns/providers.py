@@ -1,7 +1,5 @@
 """The supported DNS providers and their settings. Errors never contain the value of a setting."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import NamedTuple

@@ -4,8 +4,6 @@ Every host probes all addresses. So a new leader knows for how long an address h
 lost its public network does not withdraw everybody else.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Literal, NamedTuple
 

@@ -1,7 +1,5 @@
 """Reads the times and fractions that fault verbs accept: 250ms, 5%."""
 
-from __future__ import annotations
-
 import math
 import re
 

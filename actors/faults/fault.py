@@ -1,7 +1,5 @@
 """A fault that can be undone, and that may overlap with others."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any, Self, TypeVar
 

@@ -1,7 +1,5 @@
 """Faults of one kind that overlap: each is a numbered layer of settings on some links or members."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress

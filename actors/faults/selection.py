@@ -1,7 +1,5 @@
 """Selection: the nodes or links of a fault, which remember the words that have selected them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import TypeVar
 

@@ -1,7 +1,5 @@
 """Warns the author of a test of steps that may not do what they say."""
 
-from __future__ import annotations
-
 import sys
 import warnings
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """The disk of a host as a whole: finds out whether it takes writes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from errno import EROFS

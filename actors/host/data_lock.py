@@ -1,7 +1,5 @@
 """Locks a data directory for a program that has passed its path to `start_orchestrator`."""
 
-from __future__ import annotations
-
 from ..errors import Conflict
 from ..storage.base import StorageBroken
 from ..storage.folder import DataFolder

@@ -6,8 +6,6 @@
 The checker has its own thread, because a frozen disk blocks it. The probe notices that the answer is missing.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..messages import Message

@@ -1,7 +1,5 @@
 """Repeats the writes of the Host that a full or read-only disk has refused, while the Host continues from memory."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass

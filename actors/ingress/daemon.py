@@ -2,8 +2,6 @@
 folder, a log, and a control socket through which the next start of this program finds it.
 `runtimes/supervision.py` decides when one is replaced."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Reports a daemon's faults as conditions of this host."""
 
-from __future__ import annotations
-
 from ..causes.stored import split_advice
 from ..messages.conditions import HOST_CONDITIONS, HostPart, ProbeResult
 from ..system import Context

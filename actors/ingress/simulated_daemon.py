@@ -1,7 +1,5 @@
 """The faults that the simulated proxy and the simulated web server have in common."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..runtimes.supervision import MAX_IDLE_S

@@ -1,7 +1,5 @@
 """Tells each node which tasks and jobs it should run."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

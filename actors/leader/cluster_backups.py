@@ -1,7 +1,5 @@
 """Says when the cluster's own backup is due, and what is wrong with it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..problems.kinds import problem

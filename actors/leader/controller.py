@@ -1,7 +1,5 @@
 """The interface of every part of the leader. `controllers.py` lists the parts."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..messages import Report, VolumeJob

@@ -1,7 +1,5 @@
 """Lists the controllers of a leader. A new part of the leader is a `Controller` and one line here."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from typing import TypeVar
 

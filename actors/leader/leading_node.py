@@ -1,7 +1,5 @@
 """What the control loop needs from the leading node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Generator, Mapping
 from typing import Protocol
 

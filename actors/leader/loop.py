@@ -5,8 +5,6 @@ the proposal has been applied, when something else has changed, or at the next t
 besides the state ends with the term, and the next leader determines it again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..messages import Report

@@ -1,7 +1,5 @@
 """Events that would be too frequent, combined by the leader: the commit index, and services whose replicas wait."""
 
-from __future__ import annotations
-
 from ..messages import ServicesWait
 from ..units import NS_PER_S
 from .controller import Controller

@@ -1,7 +1,5 @@
 """Records which assignments each node has received and confirmed, in columns."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from ..state.values.number_runs import Ints, Mask

@@ -1,7 +1,5 @@
 """What all controllers of a leader share: the leading node, its clocks, and the record of its decisions."""
 
-from __future__ import annotations
-
 from ..state.values.commands import OLDEST_RULES
 from ..units import NS_PER_MS, NS_PER_S
 from .leading_node import LeadingNode

@@ -1,7 +1,5 @@
 """The timer of the control loop, which leaves out ticks while the loop is at rest."""
 
-from __future__ import annotations
-
 import math
 
 from ..messages import Message

@@ -1,7 +1,5 @@
 """Sends the front door (the `Cluster` actor) of each host what it needs to know about the cluster."""
 
-from __future__ import annotations
-
 from ..messages import (
     ChildCluster,
     ClusterSpec,

@@ -1,7 +1,5 @@
 """PendingReads: the linearizable reads of a Member that wait for their answers."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Sends messages that are not repeated, but must not be lost when a mailbox is full."""
 
-from __future__ import annotations
-
 from ..system import Context
 
 

@@ -4,8 +4,6 @@ A snapshot is due once the log has grown by a number of entries or bytes. It is 
 because a restart has to apply every entry since the last snapshot again.
 """
 
-from __future__ import annotations
-
 from ..raft.config import RaftConfig
 from ..raft.core import Raft
 

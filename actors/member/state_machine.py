@@ -1,8 +1,6 @@
 """Runs a user's state machine in the members of a group: encodes values, selects the version of its code, and handles
 its errors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from inspect import signature
 from typing import Any, Protocol, TypeVar

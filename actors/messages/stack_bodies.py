@@ -1,7 +1,5 @@
 """Reads the arguments of `deploy` and `update`, which are the same for clients and simulations."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any

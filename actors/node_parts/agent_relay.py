@@ -1,7 +1,5 @@
 """Forwards between the leader and a node's agent, and remembers the last assignments."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The leader reports the events of applied entries to the front doors."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

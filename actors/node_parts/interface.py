@@ -1,7 +1,5 @@
 """The Node actor as its parts see it."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from ..leader import ControlLoop

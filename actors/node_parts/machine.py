@@ -1,7 +1,5 @@
 """The state of a cluster as a member's state machine."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 
 import msgspec

@@ -1,8 +1,6 @@
 """Finds the receivers of notifications without a leader. After a restart, a node only applies its log once a leader
 says how much of it is final, so the rest of the log is searched."""
 
-from __future__ import annotations
-
 from ..raft import sessions
 from ..raft.events import is_application
 from ..state.values import commands

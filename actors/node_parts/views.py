@@ -1,7 +1,5 @@
 """How a node describes itself: its role, its log and its metrics."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import lru_cache
 from typing import Any

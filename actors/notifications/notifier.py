@@ -1,7 +1,5 @@
 """Notifier: sends messages to URLs. It has its own thread, because receivers may take time to answer."""
 
-from __future__ import annotations
-
 from typing import Any, Protocol
 
 from ..messages import Deliver, NodeAnswer

@@ -1,8 +1,6 @@
 """Runs delivery.py as a separate process for each message, so that the memory of the libraries for the many messaging
 services is freed afterwards."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

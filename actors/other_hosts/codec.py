@@ -1,7 +1,5 @@
 """Which messages hosts can send each other. `transport/frames.py` says how they are encoded."""
 
-from __future__ import annotations
-
 from .. import messages as m
 from ..messages import drills, pools, uploads
 from ..messages.conditions import ShareConditions

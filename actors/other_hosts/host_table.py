@@ -1,7 +1,5 @@
 """The hosts of a cluster, and which of them runs each node."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass, replace
 

@@ -1,7 +1,5 @@
 """The connections of a host to the other hosts of its cluster, as listed in the log."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from threading import Lock
 from time import monotonic

@@ -1,7 +1,5 @@
 """hosts.json in the data directory: the identity of this host, and the other hosts as last known."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -7,8 +7,6 @@ to ask for admission. The messages are JSON, and their format does not depend on
 an incompatible version gets a clear error.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 from base64 import b32decode, b32encode

@@ -1,7 +1,5 @@
 """Distinguishes a machine whose server does not work from a machine that cannot be reached."""
 
-from __future__ import annotations
-
 from ..programs.fence.knocking import Knock, knock_at
 from .host_table import HostTable
 

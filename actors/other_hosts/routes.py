@@ -4,8 +4,6 @@ A host in another network cannot use a private address. It tries the addresses f
 and the addresses that third hosts use. A wrong guess does no harm, because only the right host has the key.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from ipaddress import IPv6Address, ip_address

@@ -1,7 +1,5 @@
 """Recognizes a host whose recorded version is too old to work with this one."""
 
-from __future__ import annotations
-
 import re
 
 PREVIOUS_RELEASE = (0, 9)

@@ -3,8 +3,6 @@
 Somebody who controls a worker controls its replicas, and no others. Everything that is not listed here is refused.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Validates `autoscale` in a spec, and the load of its simulated replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..state.specs.service import ServiceSpec

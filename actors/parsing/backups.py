@@ -1,7 +1,5 @@
 """Validates the settings for backups of volumes, except for schedules, which the leader parses."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 

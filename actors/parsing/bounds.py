@@ -1,7 +1,5 @@
 """Checks the numbers in a body against the bounds that their fields declare (`state/specs/bounds.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import cache
 from typing import Any, get_args

@@ -4,8 +4,6 @@ A body has one of three forms: `{"container": {...}}`, `{"containers": [{...}, .
 to it. Errors contain the path, the problem, and a suggestion.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated, Any
 

@@ -1,7 +1,5 @@
 """Which services can be in a stack with copies."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ..state.specs.containers import Mount

@@ -1,7 +1,5 @@
 """Validates the schedule of a spec, except for the expression itself, which is parsed when the request is received."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..state.specs.service import ServiceSpec

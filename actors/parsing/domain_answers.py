@@ -1,7 +1,5 @@
 """The settings with which a domain changes its answers: `headers` and `unavailable_page`."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator, Mapping

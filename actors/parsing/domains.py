@@ -1,7 +1,5 @@
 """The domains of a service: their short form, their settings, and the port that they route to."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from ipaddress import ip_address, ip_network

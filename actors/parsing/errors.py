@@ -1,7 +1,5 @@
 """What is wrong with something that a user wrote, and where."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 

@@ -1,8 +1,6 @@
 """Limits on how far a short text may expand, since aliases, variables and shared definitions all repeat what is written
 once."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from .errors import InvalidCall

@@ -3,8 +3,6 @@
 PyYAML reads most JSON, but not the pairs of escapes that stand for an emoji, long keys, or some control characters.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 
@@ -24,7 +22,7 @@ def json_node(text: str) -> yaml.Node | None:
         return None
     try:
         msgspec.json.decode(text)
-    except (msgspec.DecodeError, UnicodeError):
+    except msgspec.DecodeError, UnicodeError:
         return None
     tokens = _tokens(text)
     return _node(next(tokens), tokens)

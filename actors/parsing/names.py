@@ -1,7 +1,5 @@
 """Checks the names of services, and of services that are clusters."""
 
-from __future__ import annotations
-
 import re
 
 from ..state.specs.bounds import MAX_NAME

@@ -1,7 +1,5 @@
 """Parses a user's settings of a node into a command. Errors contain their path."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

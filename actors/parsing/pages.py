@@ -1,7 +1,5 @@
 """The `check_pages` of a service: their short forms, and whether requests for them would reach it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from string import punctuation

@@ -1,7 +1,5 @@
 """The logins of a domain, `USER:PASSWORD`. Specs only contain hashes, in the formats of htpasswd."""
 
-from __future__ import annotations
-
 import re
 from hashlib import sha256, sha512
 

@@ -1,7 +1,5 @@
 """Parses the JSON body of a plan request. Errors contain the path and a suggestion."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Annotated, Any, Literal, NamedTuple
 

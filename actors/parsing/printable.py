@@ -1,7 +1,5 @@
 """Makes text from users safe for terminals."""
 
-from __future__ import annotations
-
 
 def printable(line: str) -> str:
     """Escape control characters, which could change colours on a terminal, or the text above."""

@@ -1,7 +1,5 @@
 """Who should be notified: a name and a URL. Errors do not contain the URL, which has secrets."""
 
-from __future__ import annotations
-
 import re
 from urllib.parse import SplitResult, urlsplit
 

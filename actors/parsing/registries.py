@@ -1,7 +1,5 @@
 """The login of a registry. Errors do not contain the password."""
 
-from __future__ import annotations
-
 import re
 
 from ..state.values.registry_logins import DOCKER_HUB, RegistryLogin

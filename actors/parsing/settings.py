@@ -1,7 +1,5 @@
 """A change of a cluster's settings, read from its JSON body."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..state.specs.bounds import Patience

@@ -1,7 +1,5 @@
 """Parses the JSON body of a service into its spec. Errors contain the path and a suggestion."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from functools import cache
 from itertools import chain

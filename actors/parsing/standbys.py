@@ -1,7 +1,5 @@
 """Which services can have standbys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..state.specs.service import ServiceSpec, wanted_runtime

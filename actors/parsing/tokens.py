@@ -1,7 +1,5 @@
 """A new token, read from its JSON body: its name, what it may do, and for how long."""
 
-from __future__ import annotations
-
 import re
 from typing import Annotated, NamedTuple
 

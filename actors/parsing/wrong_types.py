@@ -3,8 +3,6 @@
 Errors contain the exact position of the wrong value, and describe valid ones.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress

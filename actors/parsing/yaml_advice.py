@@ -1,7 +1,5 @@
 """Says what a person did wrong in a YAML file, because the parser only reports what it did not expect there."""
 
-from __future__ import annotations
-
 import re
 
 INVISIBLE = {

@@ -4,8 +4,6 @@ Fewer words have a special meaning than in YAML 1.1: yes, no, on and off are tex
 with colons (22:22). Duplicate keys are errors.
 """
 
-from __future__ import annotations
-
 import math
 import re
 from collections.abc import Iterable, Sequence

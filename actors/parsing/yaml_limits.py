@@ -1,7 +1,5 @@
 """The limits of a YAML text. They are checked in linear time, before anything expands its aliases."""
 
-from __future__ import annotations
-
 import msgspec
 import yaml
 

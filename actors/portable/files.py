@@ -1,7 +1,5 @@
 """Locks, syncs and replaces files."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -1,7 +1,5 @@
 """The IP addresses of this machine, according to its interfaces and routes. Nothing here sends a packet."""
 
-from __future__ import annotations
-
 import json
 import socket
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Outside of Linux, psutil supplies some of them. On Linux it is not imported, which saves memory in servers.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import struct

@@ -1,7 +1,5 @@
 """How many processes this machine can keep busy, and a pool of them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Signals, of which Windows only has a few."""
 
-from __future__ import annotations
-
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager

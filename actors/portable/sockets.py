@@ -1,7 +1,5 @@
 """Options of listening sockets, and how many sockets a process can have."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """How Raftyard calls the user's own `ssh`, whose configuration and keys apply."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 SSH_FAILED = 255

@@ -1,7 +1,5 @@
 """Reads keys from a terminal as they are pressed, and prints any character."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Names the one setting of the server that allows everything that services were refused."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ..causes.kinds import Allowance, NotAllowed

@@ -1,7 +1,5 @@
 """Finds problems in what clients get: ports on which no replica listens, and ports whose requests mostly fail."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from ipaddress import ip_address
 from typing import NotRequired, TypedDict

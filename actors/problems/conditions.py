@@ -1,7 +1,5 @@
 """Says which part of which host does not do its work."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple
 

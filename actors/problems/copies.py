@@ -1,7 +1,5 @@
 """Finds what keeps a stack with copies from surviving the loss of its host, and says what follows such a loss."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from shlex import quote
 

@@ -3,8 +3,6 @@
 Once a replica has ended three times, it counts as crashing until it has run three times as long as it did between these
 ends. So a replica that crashes every hour is reported, just like one that crashes every second."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import msgspec

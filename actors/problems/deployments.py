@@ -3,8 +3,6 @@
 They say what a setting of the server refuses, where published ports answer, and that replicas are simulated.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterable, Sequence
 
 from ..causes.kinds import NotAllowed

@@ -1,7 +1,5 @@
 """Finds problems in where DNS sends visitors. Addresses that belong to no host, such as a load balancer's, are fine."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 
 from ..causes.stored import split_advice

@@ -1,8 +1,6 @@
 """Finds problems in what the hosts report about domains: domains that browsers cannot reach, and expiring
 certificates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import NotRequired, TypedDict
 

@@ -1,8 +1,6 @@
 """Finds problems in what the engines of all hosts report: engines that do not respond, ports that cannot be opened, and
 replicas that fail their health check."""
 
-from __future__ import annotations
-
 from collections.abc import Container, Iterator, Sequence
 from typing import NotRequired, TypedDict
 

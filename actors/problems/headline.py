@@ -1,7 +1,5 @@
 """Says in one sentence how a cluster is doing."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal, NotRequired, TypedDict
 

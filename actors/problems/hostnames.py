@@ -1,7 +1,5 @@
 """Names machines in sentences as people know them: `db1 (node_2)`, `db1 (10.0.0.3)`."""
 
-from __future__ import annotations
-
 import re
 from collections import Counter
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """Explains the answer of a registry: the name of the image is probably wrong, or it needs a login."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ To add a kind, add it to `KINDS`, call `problem()` where it is noticed, and add 
 `tests/support/problem_examples.py`. Nothing else lists kinds.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from shlex import quote

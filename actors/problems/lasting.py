@@ -4,8 +4,6 @@ A problem that comes and goes within a minute is not reported at all. A service 
 grade at a time, so a worse problem causes a new notification, while another symptom of the same grade does not.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Iterator, Mapping
 from urllib.parse import quote
 

@@ -1,7 +1,5 @@
 """Finds networks that have replicas on several engines, but do not connect them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ..causes.kinds import PacketsBlocked

@@ -1,7 +1,5 @@
 """Finds the problems of nodes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 
 from ..messages import EngineOutage

@@ -1,7 +1,5 @@
 """Detects when problems begin and end, for the history. A problem that passes within seconds is not recorded."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ..responses import HealthView, ProblemView

@@ -1,7 +1,5 @@
 """Says how a replica is doing, for `ps` and the dashboard: `up 3 min (healthy)`, `crashed 9 times, exit 1, 7 s ago`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds data that has a single writer, and that a deployment or scaling would give more writers."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator, Mapping
 

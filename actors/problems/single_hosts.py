@@ -1,7 +1,5 @@
 """Says which services of a deployment the failure of a single host would stop, and why."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any, Literal, NamedTuple
 

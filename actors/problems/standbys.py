@@ -1,7 +1,5 @@
 """Finds the problems of a database with standbys: it has no primary, or would not survive another failure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from shlex import quote
 from typing import Any

@@ -1,7 +1,5 @@
 """Announces that a token expires, before a deployment from CI finds out."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ..responses import ProblemView

@@ -1,7 +1,5 @@
 """Formats problems for notifications: as text for chats and email, and as JSON for webhooks."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds volumes that are being moved, that a new image has left behind, or whose backups are unsafe."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 
 from ..responses import ProblemView

@@ -1,7 +1,5 @@
 """Numbers, sizes and times in sentences."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 _SIZE_UNITS = ("B", "KiB", "MiB", "GiB")

@@ -14,8 +14,6 @@ when it reads `STOP` with its ID, after it has stored all that it has read.
 Fields consist of printable ASCII without spaces. Other bytes are percent-encoded, and `-` is an unknown value.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import time

@@ -1,7 +1,5 @@
 """The mounts of a Compose document whose source is a path."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Finds out the versions of the Docker Compose commands on this machine. Each command is run only once for this."""
 
-from __future__ import annotations
-
 import functools
 import subprocess
 from threading import Lock, Thread
@@ -21,7 +19,7 @@ def ask_compose_version(command: tuple[str, ...]) -> str:
 def _run_version(command: tuple[str, ...]) -> str:
     try:
         ran = subprocess.run([*command, "version", "--short"], capture_output=True, timeout=TIMEOUT_S, check=True)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     return ran.stdout.decode(errors="replace").strip().removeprefix("v")
 

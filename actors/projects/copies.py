@@ -1,7 +1,5 @@
 """Finds the relative paths of a stack with copies, which cannot depend on the files of one host."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds Docker Compose on this machine, and says how to get it."""
 
-from __future__ import annotations
-
 import functools
 import hashlib
 import platform
@@ -123,7 +121,7 @@ def ask_version(command: Sequence[str], environment: Mapping[str, str] | None = 
     """Return the major and minor version that a command prints. Empty if it is missing or fails."""
     try:
         ran = subprocess.run(command, env=environment, capture_output=True, timeout=TIMEOUT_S, check=True)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ()
     return _parse_printed(ran.stdout.decode(errors="replace"))
 

@@ -4,8 +4,6 @@ They differ from the rules of python-dotenv, which reads the server's settings: 
 and a backslash in single quotes stays.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections import ChainMap

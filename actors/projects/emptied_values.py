@@ -1,7 +1,5 @@
 """Finds out which variables had a value in a text, by comparing it with a copy that has markers in their places."""
 
-from __future__ import annotations
-
 import re
 from bisect import bisect_left
 

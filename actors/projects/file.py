@@ -1,7 +1,5 @@
 """Reads a user's YAML file as plain values in the way Compose does, with variables."""
 
-from __future__ import annotations
-
 import functools
 import sys
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Decides what `~` and `$HOME` mean in Compose files. People run Compose as themselves, but Raftyard with sudo."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress

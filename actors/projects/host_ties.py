@@ -1,7 +1,5 @@
 """Ties services to the host whose files or permissions they use. The server keeps ties in later deployments."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Finds what `docker compose config` omits of included files: their variables for secrets, and their extensions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Applies our limits to the files of a project before Docker Compose reads them, because it has none of its own."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path
@@ -62,7 +60,7 @@ def _check_file(file: _File) -> list[Any]:
         raise TooLarge(f"{label}:{error.place[0]}:{error.place[1]}: {error}") from None
     except ExpandsTooFar as error:
         raise TooLarge(f"{label}: {error}") from None
-    except (OSError, yaml.YAMLError, WrongVariable):
+    except OSError, yaml.YAMLError, WrongVariable:
         return documents
 
 

@@ -1,7 +1,5 @@
 """Finds the line of a Compose file for an error that only names a path, such as `$.services.web.ports[0]`."""
 
-from __future__ import annotations
-
 from ..parsing.yaml_document import Document
 from ..storage.text_files import read_text
 from .sources import Sources, compose_files
@@ -14,7 +12,7 @@ def located(sources: Sources, path: str) -> str:
         return sources.label
     try:
         document = Document(read_text(files[0]), sources.label, with_aliases=True)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return sources.label
     steps = document.find(path)
     # What is in an included file is not below `services` here.

@@ -5,8 +5,6 @@ resolves `include`, `extends`, `profiles` and `env_file`. If Docker Compose is n
 projects without `include`, `extends` and `env_file`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path

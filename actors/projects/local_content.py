@@ -1,7 +1,5 @@
 """What is at a path beside a Compose file: nothing, files that can be sent with a stack, or data."""
 
-from __future__ import annotations
-
 import os
 import re
 import stat

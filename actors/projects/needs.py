@@ -1,7 +1,5 @@
 """Finds what the services of a stack need on this machine beyond the server's settings."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Decides which owner and mode a file or directory gets in containers when it is not mounted in place."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterable, Mapping

@@ -1,7 +1,5 @@
 """Decides what a relative path becomes: a mount in place, configs, or a volume."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 import re

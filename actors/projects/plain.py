@@ -4,8 +4,6 @@ Features that need more than these files, their `.env` and the environment are r
 installing Docker Compose.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Mapping, Sequence

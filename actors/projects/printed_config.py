@@ -5,8 +5,6 @@ then takes the text's own indentation for the file's, and refuses a tab at its s
 line break at the start of a text, which only its JSON still has.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

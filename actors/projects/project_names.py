@@ -3,8 +3,6 @@
 Commands such as `down` and `logs` thus also work while a variable or an `env_file` is missing.
 """
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Replaces the relative paths that are not mounted in place with volumes or configs (see `path_decisions.py`)."""
 
-from __future__ import annotations
-
 import posixpath
 import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence

@@ -1,8 +1,6 @@
 """Inserts seccomp profiles into a Compose document, because engines take their text and cannot read files of the
 user."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,8 +1,6 @@
 """Inserts the contents of secrets and configs into a Compose document, because the cluster cannot read the user's
 files."""
 
-from __future__ import annotations
-
 import base64
 import os
 import posixpath

@@ -1,8 +1,6 @@
 """Distinguishes the directory in which somebody runs `raftyard serve` from a project that also has `.env` and
 `data`."""
 
-from __future__ import annotations
-
 import io
 import os
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Recognizes that a command runs on the server's own machine, and changes the permissions of stacks there."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Reads the services of a loaded document as the server will, including the names of the images that are built."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..parsing.compose.document import read_stack

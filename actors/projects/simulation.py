@@ -1,7 +1,5 @@
 """Reads a Compose project as `raftyard up` does on a server, for simulations: without a client or a build."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 from typing import Any

@@ -5,8 +5,6 @@ and so does the `.env` beside the server's data. A Compose file with `${PORT:-30
 so it does not receive these.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping, Sequence
@@ -141,7 +139,7 @@ def notes_on_withheld(sources: Sources) -> tuple[str, ...]:
     for file in compose_files(sources):
         try:
             texts.append(re.sub(r"(^|\s)#.*|\$\$\{?\w*", "", read_text(file)))  # `$$` is no reference.
-        except (OSError, ValueError):
+        except OSError, ValueError:
             continue  # Reported by whoever reads it.
     used = [
         name
@@ -234,7 +232,7 @@ def _named_in_dotenv(name: str, sources: Sources) -> str:
     files = [Path(file) for file in sources.env_files] or [Path(sources.project_directory, ".env")]
     try:
         variables = [variable for file in files for variable in parse_variables(read_text(file), str(file))]
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
     return next((variable.literal for variable in reversed(variables) if variable.name == name), "")
 

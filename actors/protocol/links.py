@@ -1,7 +1,5 @@
 """Messages to links, and about them. Nodes only send to each other through links."""
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 from msgspec import Meta

@@ -4,8 +4,6 @@ Raft lets any voter leave. If the remaining ones are no running majority, they l
 the change cannot be undone. Clusters and replicated state machines both ask this rule first.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

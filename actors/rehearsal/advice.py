@@ -1,7 +1,5 @@
 """Determines what each part of an override file has improved for the services and the data that it concerns."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """What a rehearsal has to know about a stack with copies."""
 
-from __future__ import annotations
-
 from ..copies.leases import STOP_MS
 from ..copies.orders import ROUND_S
 from ..state.specs.volumes import staying_mounts

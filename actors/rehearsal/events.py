@@ -1,7 +1,5 @@
 """The events of a rehearsal, and the steps of scenarios that prepare and cause them."""
 
-from __future__ import annotations
-
 from typing import Any, Literal, NamedTuple
 
 from ..parsing.compose.extensions import OURS

@@ -1,7 +1,5 @@
 """Guesses about the data of services. A rehearsal either names a guess in its result, or guesses on the safe side."""
 
-from __future__ import annotations
-
 from pathlib import PurePosixPath
 
 from ..scheduling.replacement import can_run_twice

@@ -1,7 +1,5 @@
 """The hosts of a rehearsal, and which of them satisfy the constraints of a service."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Sequence
 

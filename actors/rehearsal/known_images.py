@@ -1,7 +1,5 @@
 """Infers what a service is from its name and its image's name, without asking an engine or a registry."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from itertools import pairwise

@@ -1,7 +1,5 @@
 """Guesses which services do their work once and exit, although the file does not make them jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

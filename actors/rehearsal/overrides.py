@@ -1,7 +1,5 @@
 """Writes the lines of an override file that change a mount or a volume of the user's project."""
 
-from __future__ import annotations
-
 import re
 from pathlib import PurePosixPath
 

@@ -1,7 +1,5 @@
 """Asks the leader of a simulated cluster what it is still going to do about hosts that are away."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 from ..copies.decisions import list_successors

@@ -1,7 +1,5 @@
 """Plays the steps of a rehearsal on simulated hosts, and watches who is served until nothing changes any more."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """A Compose project on its hosts, reduced to what decides a rehearsal. No secret remains, so scenarios can be saved."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from copy import deepcopy
 from pathlib import PurePosixPath

@@ -1,7 +1,5 @@
 """Proposes the lines that remove the weaknesses which a rehearsal has found. Only what can really run is proposed."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from math import inf
 

@@ -1,7 +1,5 @@
 """Turns what was seen during an event into verdicts on services, domains and data."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Sequence
 from graphlib import TopologicalSorter
 from itertools import pairwise

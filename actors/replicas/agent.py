@@ -5,8 +5,6 @@ answers with the state of every task of the version that it has reached. A lost 
 agent that has restarted runs nothing, and reports this until it receives assignments.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

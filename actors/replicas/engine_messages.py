@@ -1,7 +1,5 @@
 """The messages about replicas on engines, between Agent, Host, Engine and its workers."""
 
-from __future__ import annotations
-
 from typing import Any, Generic, Literal, TypeVar, cast
 
 import msgspec

@@ -1,7 +1,5 @@
 """The replicas of a node that run on engines: what its agent requests, and what the engines report."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..messages import EngineOutage, ImageStatus, VolumeJob, VolumeJobStatus

@@ -1,7 +1,5 @@
 """The engine's list of replicas, as the parts of an Engine receive it in their hook `listed`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -4,8 +4,6 @@ The agent does not start such a node itself. The front door of the nested cluste
 repeatedly that the node is placed here. If the messages stop because this node is lost, the nested node is stopped.
 """
 
-from __future__ import annotations
-
 from ..messages import NestedNodesRun, RunNestedNodes, nested_node
 from ..state.specs.service import nested_cluster
 from ..state.values.records import Assignments

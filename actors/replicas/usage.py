@@ -1,7 +1,5 @@
 """Collects the usage of a node's replicas for its leader, from all engines and the simulation."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from ..messages import MeasureUsage, ServiceUsage, UsageReport

@@ -1,8 +1,6 @@
 """ChangeReports: tells the program about each change that the members in this process apply, once and in order, without
 delaying the members."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Commands, reads and sessions: what programs can do with a group, as its members or as its clients."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any
@@ -162,6 +160,6 @@ class Session:
         self._last = (command, number)
         try:
             yield message
-        except (NoLeader, QueueFull, Conflict, InvalidRequest):
+        except NoLeader, QueueFull, Conflict, InvalidRequest:
             self.sequence = before
             raise

@@ -3,8 +3,6 @@
 Only behaviour counts. Attributes would also differ for a cache, which a snapshot may leave out.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from math import ceil

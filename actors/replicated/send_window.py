@@ -4,8 +4,6 @@ A command in the log is applied even if its caller has left. If all commands ent
 longer than the last, until none was answered in time. The surplus therefore waits at the door, where it can be refused.
 """
 
-from __future__ import annotations
-
 import math
 
 IN_FLIGHT_SHARE = 0.2

@@ -1,7 +1,5 @@
 """SharedState: a replicated state machine with any number of dictionaries, locks and queues, each with its name."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from inspect import signature

@@ -1,7 +1,5 @@
 """WaitingCallers: the callers of a front door, each of which gets an answer or, when its time is up, an error."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ..errors import RaftyardError

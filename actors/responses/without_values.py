@@ -1,8 +1,6 @@
 """Removes from answers the values that are not public (`state/specs/public_fields.py`), for tokens that may not change
 the service, and for plans that are printed. The answers themselves stay unchanged."""
 
-from __future__ import annotations
-
 from typing import Any, TypeVar, cast
 
 from ..state.specs.public_fields import hide_changed_value, hide_values

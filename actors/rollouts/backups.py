@@ -1,7 +1,5 @@
 """Adds the backups before a release to the verdict on it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..responses import ProblemView, ReleaseBackupView, RolloutView

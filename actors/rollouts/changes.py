@@ -3,8 +3,6 @@
 They only differ in their `Connection`, and in how they write a request: as a message, or as a path of REST.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Extends the verdict on a release with the services that were removed from the stack, and what happens to them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from shlex import quote
 

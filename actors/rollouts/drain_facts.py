@@ -1,7 +1,5 @@
 """The facts on which the verdict on a drain is based. Hosts exchange them, so fields may only be added."""
 
-from __future__ import annotations
-
 from typing import NotRequired, TypedDict
 
 from ..responses import DrainedMember

@@ -1,7 +1,5 @@
 """Decides whether the drain of nodes is in progress, has succeeded, or has failed, and what a reboot would stop."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterator, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Describes the passwords and allowed addresses of services, so that a rollout can wait until all hosts have them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from hashlib import sha256
 

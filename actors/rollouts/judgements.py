@@ -1,7 +1,5 @@
 """What the responses of a new version can show, and the times that all rules about them share."""
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple, get_args
 
 MAX_START_S = 120.0

@@ -1,7 +1,5 @@
 """Says what each service runs after a change has failed."""
 
-from __future__ import annotations
-
 from ..problems.kinds import kind_of
 from ..responses import ServiceRollout
 from .facts import RolloutFacts, Versions

@@ -4,8 +4,6 @@
 has to do as well as before, because many sites answer 404 there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from enum import IntEnum
 from http import HTTPStatus

@@ -3,8 +3,6 @@
 Most verdicts need no entry, because the log already has their cause, such as a crash.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ..problems.kinds import kind_of

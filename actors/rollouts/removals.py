@@ -1,7 +1,5 @@
 """Decides whether the replicas of a removed or stopped service have ended."""
 
-from __future__ import annotations
-
 from typing import TypedDict
 
 from ..problems.words import counted, some

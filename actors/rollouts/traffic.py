@@ -8,8 +8,6 @@ Every rule here needs a row in `tests/support/release_bench/situations.py`, whic
 must not reject.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Iterable, Sequence
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Decides when visitors have left a drained host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Waits for the server's verdict on a change, in real or in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any, TypeVar
 

@@ -1,7 +1,5 @@
 """The bytes of a channel that the other side has not taken yet, with their positions."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from threading import Lock

@@ -1,7 +1,5 @@
 """The interface of the programs that read and write data for a copy."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 

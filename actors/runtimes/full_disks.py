@@ -1,7 +1,5 @@
 """Finds the disks of this machine that are nearly full, and what uses them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The directories belong to the user. Data is only copied into a directory that is
 deleted except what an incomplete copy has written (`programs/mirror/journal.py`).
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from hashlib import sha256

@@ -4,8 +4,6 @@ Nothing that the client claims is believed. The ID of an image is the digest of 
 digests of its layers, and an upload has no place for a name.
 """
 
-from __future__ import annotations
-
 import re
 import zlib
 from collections.abc import Iterator

@@ -1,8 +1,6 @@
 """Remembers the last output of replicas that an engine no longer has, because users need it after a crash.
 `output_store.py` stores more of it on the disk."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..messages import ReadOutput

@@ -4,8 +4,6 @@ Containers are found by their labels, and processes by an environment variable. 
 installation and the folder of its replicas.
 """
 
-from __future__ import annotations
-
 import math
 import os
 import signal

@@ -5,8 +5,6 @@ nothing. A connection is only opened if a port is not in that list, or the list 
 another machine, or have a network stack of its own, as gVisor has.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 from collections.abc import Iterable, Iterator, Sequence

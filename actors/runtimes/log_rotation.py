@@ -4,8 +4,6 @@ Docker does not say so, and only root can see its files. But once a log has lost
 newest are full, which can be detected by adding up the sizes of its lines.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from datetime import UTC, datetime
 

@@ -1,7 +1,5 @@
 """Measures the CPU, the memory and the disks of this machine, whenever somebody asks."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path

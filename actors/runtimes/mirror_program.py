@@ -1,7 +1,5 @@
 """The connection to a program in `mirror/`, which runs beside the data of a volume."""
 
-from __future__ import annotations
-
 import base64
 import io
 import socket

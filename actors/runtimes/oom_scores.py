@@ -1,8 +1,6 @@
 """Controls who is killed when memory runs out. An installed server is among the last, and its child processes inherit
 that protection. That suits the proxy and HAProxy, but not replicas and the commands that run for them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import cache
 from pathlib import Path
@@ -16,7 +14,7 @@ def protection() -> int:
     """Return the negative score of this process if it is protected, and otherwise 0."""
     try:
         return min(int(Path(_FILE).read_text(encoding="ascii")), 0)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return 0
 
 

@@ -4,8 +4,6 @@ Docker finds a time by scanning its log from the start, so asking it anew for ea
 A reading therefore keeps the engine's responses open between pages, and holds one block of each replica.
 """
 
-from __future__ import annotations
-
 import heapq
 from bisect import bisect_left
 from collections import deque

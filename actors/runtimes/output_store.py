@@ -4,8 +4,6 @@ All engines of a host share an SQLite database, which contains the compressed li
 before a stored replica is removed, the replica is stored again, in the same row. The oldest rows are deleted first.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import shutil
@@ -177,7 +175,7 @@ class OutputStore:
             return None
         try:
             return msgspec.json.decode(zlib.decompress(row[0]), type=tuple[OutputLine, ...])
-        except (zlib.error, msgspec.DecodeError, TypeError):
+        except zlib.error, msgspec.DecodeError, TypeError:
             _logger.warning("stored output is damaged, and left out file=%s task=%s", self._file, run.task)
             return None
 

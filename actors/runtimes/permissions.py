@@ -4,8 +4,6 @@ Like the settings, permissions are stored in a file on the host. The server only
 granting a permission requires an account that can write to the server's data directory.
 """
 
-from __future__ import annotations
-
 import glob
 import re
 from collections.abc import Iterable

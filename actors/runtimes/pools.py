@@ -3,8 +3,6 @@
 Only the host that runs the stack has *live* data, and only there do the engine's volumes exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Protocol
 

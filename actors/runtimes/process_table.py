@@ -3,8 +3,6 @@
 The data comes from `/proc`. On systems without it, such as macOS, there is none.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Collection, Iterator
@@ -44,7 +42,7 @@ class ProcessId(msgspec.Struct, frozen=True):
         try:
             fields = _fields((_PROC / str(self.pid) / "stat").read_text())
             boot = (_PROC / "sys/kernel/random/boot_id").read_text().strip()
-        except (FileNotFoundError, ProcessLookupError):
+        except FileNotFoundError, ProcessLookupError:
             return False
         return (fields[19], boot) == (self.started, self.boot) and fields[0] not in "ZX"
 

@@ -1,7 +1,5 @@
 """Explains why a replica has ended or is not healthy, in the same way for all engines."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..causes.colours import without_colours
@@ -60,5 +58,5 @@ def signal_number(name: str) -> int:
         if name.isdigit():
             return SIGNAL_NUMBERS[SIGNAL_NAMES[int(name)]]
         return SIGNAL_NUMBERS["SIG" + name.upper().removeprefix("SIG")]
-    except (KeyError, ValueError):
+    except KeyError, ValueError:
         raise EngineRefused(f"no such signal: {name}") from None

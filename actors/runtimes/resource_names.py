@@ -1,7 +1,5 @@
 """What the replicas of all engines have in common: the names of volumes and networks, and the contents of files."""
 
-from __future__ import annotations
-
 import base64
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Reads the shell programs that ship as files, where ShellCheck sees them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 

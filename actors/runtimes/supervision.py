@@ -5,8 +5,6 @@ A daemon is spared if the machine is merely busy. The kernel can tell the differ
 daemon is waiting for a processor or a disk.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

@@ -1,7 +1,5 @@
 """Reads from the labels of a container whether the user's own Traefik routes to it, and to which ports. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Mapping
 

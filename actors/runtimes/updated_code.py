@@ -1,7 +1,5 @@
 """Notices that a daemon runs a program or library that the system's package manager has replaced."""
 
-from __future__ import annotations
-
 import logging
 import os
 import time

@@ -1,7 +1,5 @@
 """Decides whether two mounts refer to the same data, in the same way for all engines."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Iterable, Sequence
 

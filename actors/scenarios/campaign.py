@@ -6,8 +6,6 @@
 Workers only receive texts and numbers, so executors on other machines, such as Dask's, are supported.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Iterator, Mapping

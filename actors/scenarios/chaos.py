@@ -1,7 +1,5 @@
 """Random faults that only depend on the seed, after which the cluster must recover in time."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import TYPE_CHECKING, Any
 

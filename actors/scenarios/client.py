@@ -1,7 +1,5 @@
 """A client of the cluster as an actor, which reads the number of replicas linearizably through a node of its choice."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..leader.answers.services import SERVICE

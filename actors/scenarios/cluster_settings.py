@@ -1,7 +1,5 @@
 """Turns the section `cluster` of a scenario into the settings of its servers."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

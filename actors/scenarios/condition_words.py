@@ -3,8 +3,6 @@
 Each part of a condition has a sort, such as `role`, which is followed through loops, lists and functions.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Mapping
 from itertools import pairwise

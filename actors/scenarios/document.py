@@ -1,7 +1,5 @@
 """The errors of scenario files, which name the position and the closest valid word."""
 
-from __future__ import annotations
-
 from ..errors import nearest as nearest
 from ..parsing.yaml_document import InvalidYaml, Mistake as Mistake
 

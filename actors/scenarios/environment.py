@@ -1,7 +1,5 @@
 """The environment of a scenario: a system on one of the clocks, how its time passes, and how it is inspected."""
 
-from __future__ import annotations
-
 import sys
 import threading
 from collections import defaultdict

@@ -1,7 +1,5 @@
 """What a scenario can do on an existing cluster, and what it would change there."""
 
-from __future__ import annotations
-
 from ..parsing.yaml_document import Mistake
 from ..requests import MAX_OUTAGE_S
 from .document import WrongScenario

@@ -7,8 +7,6 @@ Only the following is allowed: no other names, no attributes with underscores, n
 and remainders only of numbers, so that no text can grow without limit.
 """
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Callable, Iterable, Iterator
 from typing import Any

@@ -3,8 +3,6 @@
 The table `VERBS` is used by the parser, the runner, the JSON Schema and the documentation.
 """
 
-from __future__ import annotations
-
 from typing import Annotated, Any, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """The requests of clients and the answers, which checkers evaluate from an external perspective."""
 
-from __future__ import annotations
-
 from threading import Lock
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The built-in scenarios by name: `raftyard scenario list`, `show NAME`, `run NAME`."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from .document import nearest

@@ -1,7 +1,5 @@
 """What conditions see besides the cluster's own state: its status, what is served, and what data is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, NamedTuple
 

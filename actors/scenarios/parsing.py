@@ -1,7 +1,5 @@
 """Parses a scenario file, and reports all errors with their line, column and a suggestion."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from pathlib import Path as FilePath

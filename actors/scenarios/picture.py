@@ -1,8 +1,6 @@
 """Inspects a cluster through the answers of its front door, for the live clock, where reading its actors would be a
 race."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -17,8 +17,6 @@ run where Raftyard is installed, so it imports nothing before it is needed.
 # Types are checked where pytest is not installed, too.
 # mypy: disable-error-code="import-not-found,misc,untyped-decorator"
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections import Counter

@@ -1,7 +1,5 @@
 """Reads the Compose projects that scenarios deploy."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any, NamedTuple
 

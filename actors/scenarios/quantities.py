@@ -1,7 +1,5 @@
 """Times and fractions in readable form: 250ms, 5s, 2m; 5%."""
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from typing import Annotated

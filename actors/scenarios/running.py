@@ -1,7 +1,5 @@
 """Runs a scenario step by step, and returns the result."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from random import Random, SystemRandom

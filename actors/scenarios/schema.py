@@ -1,7 +1,5 @@
 """The JSON Schema of scenario files, with which editors complete and check them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,8 +1,6 @@
 """Reduces a scenario that fails, by omitting steps and kinds of random faults as long as the same property is
 violated."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

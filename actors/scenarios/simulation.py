@@ -11,8 +11,6 @@
 At the end of the block, all properties are checked for the last time. With `clock="live"`, this runs in real time.
 """
 
-from __future__ import annotations
-
 from .checkers.base import PromiseBroken
 from .checkers.converges import why_not_converged, why_unsettled
 from .quantities import ns_of

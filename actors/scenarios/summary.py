@@ -1,7 +1,5 @@
 """Prints the result of a run: a few lines if it passed, and all helpful details if it failed."""
 
-from __future__ import annotations
-
 import shlex
 
 from ..parsing.printable import printable

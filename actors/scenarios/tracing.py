@@ -1,7 +1,5 @@
 """Records the messages between nodes, in addition to the event log, if a report needs them."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..system import System, Traced

@@ -4,8 +4,6 @@ The protocols define the vocabulary. `inside.py` implements them by reading the 
 `picture.py` from the answers of the front door (live clock).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Protocol
 

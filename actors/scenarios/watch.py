@@ -1,7 +1,5 @@
 """Checks the properties of a scenario during a run, and records the first violation with its time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from threading import RLock
 from typing import Any

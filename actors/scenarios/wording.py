@@ -1,7 +1,5 @@
 """Describes invalid values and words for users, and determines which of several types a value was meant to be."""
 
-from __future__ import annotations
-
 from types import UnionType
 from typing import Annotated, Any, Literal, Union, get_args, get_origin
 

@@ -5,8 +5,6 @@ Pure: measurements and the time are arguments. A leader keeps a `Stabilizer` for
 next leader starts with a new one, and does not overreact because it treats the current number as a recommendation.
 """
 
-from __future__ import annotations
-
 import math
 from collections import deque
 from collections.abc import Callable

@@ -11,8 +11,6 @@ A stop-first update that has no room for its new replicas displaces others as we
 replaces.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

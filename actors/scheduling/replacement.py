@@ -7,8 +7,6 @@ that the scheduler, plans, `restart` and the interfaces read. So these rules can
 A service that starts first by default still stops first if no host has room (`leader/services/update_room.py`).
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..state.specs.network_limits import find_toggled_network

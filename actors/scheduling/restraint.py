@@ -1,7 +1,5 @@
 """What a leader knows besides the state, and what its plans therefore prefer or leave alone."""
 
-from __future__ import annotations
-
 import msgspec
 
 

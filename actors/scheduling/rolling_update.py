@@ -5,8 +5,6 @@ Everything follows from the current tasks. Replacements in progress count toward
 continues where the previous one stopped. The first new container or process stays in progress for its `monitor` time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """Finds the replicas that the leader must not stop on its own initiative (`docs/decisions/interruptions.md`)."""
 
-from __future__ import annotations
-
 from ..causes.kinds import UpdateRolledBack
 from ..causes.stored import decode
 from ..state.machine import ClusterState

@@ -1,7 +1,5 @@
 """The lines that an engine exchanges with the driver in a member's container (`postgres/00-protocol.sh`)."""
 
-from __future__ import annotations
-
 import posixpath
 from typing import get_args
 

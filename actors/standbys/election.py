@@ -5,8 +5,6 @@ The safety of elections rests on `needed`: any two members include one that has 
 that covers two sealed ones, counting itself, has them all. `state/values/standbys.py` has the whole argument.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Literal
 

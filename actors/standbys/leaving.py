@@ -1,7 +1,5 @@
 """Finds the members of a database that should not be its primary, and the members that should move to another host."""
 
-from __future__ import annotations
-
 from ..state.machine import ClusterState
 from ..state.standbys.standbys import free_places
 from ..state.values.standbys import Database

@@ -1,7 +1,5 @@
 """Detects the changes of a database that would prevent its new members from reaching the old ones."""
 
-from __future__ import annotations
-
 import re
 
 from ..state.specs.service import ServiceSpec

@@ -1,7 +1,5 @@
 """What the members of a database are doing, and what a drain or a loss would mean for it, in words for users."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from ..causes.delays import NodeAway, UpdateWaitsForStandbys

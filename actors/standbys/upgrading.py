@@ -1,7 +1,5 @@
 """Adapts the leader's orders to the old and the new members during a major upgrade, and interprets their reports."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

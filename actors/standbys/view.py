@@ -1,7 +1,5 @@
 """How a database with standbys is doing, from the log and from what its members have told the leader."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Literal
 

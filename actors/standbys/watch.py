@@ -4,8 +4,6 @@ member gets its order first.
 Nothing here is needed for safety. A wrong suspicion costs a pause, never data.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Conditions that hold for the replicated state after every command. Tests and simulations check them each time."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from .specs.volumes import LOST, Volume, is_anonymous

@@ -4,8 +4,6 @@ Each problem is reported once, whichever node leads, because the log records the
 over.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from .rules import Rules

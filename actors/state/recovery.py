@@ -1,7 +1,5 @@
 """Adapts a copied state so that a single process can continue with it, and found a cluster on new hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Sequence
 
 import msgspec

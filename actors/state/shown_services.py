@@ -1,8 +1,6 @@
 """Caches the list of all services for clients that request it often. Only services that have changed are described
 again."""
 
-from __future__ import annotations
-
 from .machine import ClusterState
 from .tables.call_queue import QueuedCall
 from .tables.services import Service

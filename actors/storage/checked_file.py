@@ -1,7 +1,5 @@
 """JSON files with a format number and a checksum, which are replaced as a whole."""
 
-from __future__ import annotations
-
 import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager

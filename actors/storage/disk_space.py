@@ -1,7 +1,5 @@
 """How full the disk of a directory is, and how much a directory uses."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from errno import EDQUOT, EIO, ENOSPC, EROFS

@@ -1,7 +1,5 @@
 """Creates and replaces files so that a crash or a power cut leaves either the old content or the new one."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress

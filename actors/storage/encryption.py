@@ -4,8 +4,6 @@ The cipher is AES-SIV (RFC 5297). It needs no unique nonces. It detects modified
 place for which it was encrypted.
 """
 
-from __future__ import annotations
-
 import binascii
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Sequence
@@ -39,7 +37,7 @@ class Cipher:
         for number, text in enumerate(keys, 1):
             try:
                 key = urlsafe_b64decode(text)
-            except (binascii.Error, ValueError):
+            except binascii.Error, ValueError:
                 key = b""
             if len(key) != KEY_BYTES:
                 raise InvalidKey(f"key {number} is incomplete")

@@ -1,7 +1,5 @@
 """Reads JSON files whose loss is no reason to stop a server, because no data or identity depends on them."""
 
-from __future__ import annotations
-
 import logging
 from contextlib import suppress
 from pathlib import Path

@@ -8,8 +8,6 @@ The file system needs blocks of at least 4 KiB, which ext4 has from a size of 51
 KiB of the log's index and maps all of it, so a full disk with smaller blocks can end the process with SIGBUS.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Iterator

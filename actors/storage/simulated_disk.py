@@ -1,7 +1,5 @@
 """The disk that all simulated storage of one process shares, and its faults."""
 
-from __future__ import annotations
-
 import os
 from errno import ENOSPC, EROFS
 from typing import Literal

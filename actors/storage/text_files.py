@@ -1,7 +1,5 @@
 """Reads text files as editors and shells save them. Windows PowerShell's `>`, for example, writes UTF-16."""
 
-from __future__ import annotations
-
 import json
 import re
 from base64 import encodebytes

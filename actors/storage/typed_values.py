@@ -4,8 +4,6 @@ Such a value is stored as a list that begins with an empty extension of msgpack,
 only store and compare it, so their version does not matter.
 """
 
-from __future__ import annotations
-
 import warnings
 from collections.abc import Callable, Iterable
 from datetime import UTC, date, datetime, time, timedelta
@@ -103,6 +101,6 @@ def _check_keys(keys: Iterable[Any], lost: set[str]) -> None:
 def _can_encode(stored: Any) -> bool:
     try:
         encode(stored)
-    except (TypeError, ValueError, OverflowError, RecursionError):
+    except TypeError, ValueError, OverflowError, RecursionError:
         return False  # The command is refused with the reason.
     return True

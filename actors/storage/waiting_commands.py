@@ -4,8 +4,6 @@ Each command is a file of its own, so storing one costs the same however many wa
 removal.
 """
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from errno import ENOSPC

@@ -1,7 +1,5 @@
 """The base class of Raftyard's actors, and of the actors that its users write."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, ClassVar, Literal, NoReturn, Self
 
 import pykka

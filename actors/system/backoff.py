@@ -1,7 +1,5 @@
 """Pauses that grow with each failure, and the time of the next attempt."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..units import ns_from_s

@@ -5,8 +5,6 @@ thread is still in the same handler, all threads are blocked. An additional thre
 enough for the heartbeats of a leader, and the log names the class that should have its own thread.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from queue import Empty, SimpleQueue

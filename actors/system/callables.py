@@ -1,7 +1,5 @@
 """Recognizes functions whose code does not run when they are called."""
 
-from __future__ import annotations
-
 from inspect import isasyncgenfunction, iscoroutinefunction, isgeneratorfunction
 
 

@@ -1,8 +1,6 @@
 """A cell contains everything that the system knows about one name. Its actor may be replaced, but the cell remains
 until the end."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from enum import Enum

@@ -1,7 +1,5 @@
 """Calls a function in a short-lived process, so that the libraries it imports do not stay in the server's memory."""
 
-from __future__ import annotations
-
 import pickle
 import subprocess
 import sys
@@ -29,6 +27,6 @@ def call_without_loading(library: str, function: Callable[[*Arguments], Result],
             check=True,
         )
         result: Result = pickle.loads(ended.stdout)
-    except (OSError, subprocess.SubprocessError, pickle.UnpicklingError):
+    except OSError, subprocess.SubprocessError, pickle.UnpicklingError:
         return function(*arguments)
     return result

@@ -11,8 +11,6 @@ ActorError
 └── SystemClosed    the system has been closed
 """
 
-from __future__ import annotations
-
 from ..errors import RaftyardError
 
 BLOCKING = "blocking on a future, as in get(), ask() or stop(),"

@@ -1,7 +1,5 @@
 """The event log, which all reports are based on."""
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from threading import RLock

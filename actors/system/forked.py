@@ -1,7 +1,5 @@
 """Notifies objects after a fork. The new process has copies of them, but not their threads."""
 
-from __future__ import annotations
-
 import os
 from typing import Protocol
 from weakref import WeakSet

@@ -4,8 +4,6 @@ Python handlers never run in parallel, so more threads would not finish sooner. 
 short messages such as a leader's heartbeats do not wait behind long work.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Callable
 from threading import Lock

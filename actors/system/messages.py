@@ -1,7 +1,5 @@
 """The messages, settings and reports of the actor system."""
 
-from __future__ import annotations
-
 from typing import Any, Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Keeps virtual time from running away from real threads, which may be about to end a wait."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Sequence
 from time import sleep

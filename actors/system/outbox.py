@@ -1,7 +1,5 @@
 """Passes values from actors to a function of the program, in order, on a thread that no actor waits for."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from collections.abc import Callable

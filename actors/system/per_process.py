@@ -1,7 +1,5 @@
 """A resource of which each process needs its own, because it has threads or connections."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from threading import Lock
 from typing import Generic, TypeVar

@@ -5,8 +5,6 @@ of its methods are wrapped once a program uses this. They behave as before, exce
 a system. docs/decisions/pykka.md has the reasons.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """A promise: an answer that an actor gives after its handler has returned."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from threading import Lock

@@ -1,8 +1,6 @@
 """Lets Pykka's references, asks and proxies use the mailboxes of our actors. docs/decisions/pykka.md says which
 internals of Pykka this needs, and why."""
 
-from __future__ import annotations
-
 import logging
 from dataclasses import dataclass, field
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ It is a thread, so thread-local data and reentrant locks work as in Pykka. It ne
 called it: each blocks until the other hands control back.
 """
 
-from __future__ import annotations
-
 import linecache
 import re
 import sys

@@ -4,8 +4,6 @@ Events, queues, semaphores, barriers and futures all wait in `Condition.wait`, a
 two clocks. These and `time.sleep` are replaced while such a system is open. Other threads get the originals.
 """
 
-from __future__ import annotations
-
 import queue
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Passes events to a function of the embedding program, whose mistakes affect only itself."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Generic, TypeVar

@@ -1,7 +1,5 @@
 """Supervision: what happens when an actor crashes or stops, or when its children do, and which actors are notified."""
 
-from __future__ import annotations
-
 import logging
 from abc import ABC, abstractmethod
 from collections.abc import Callable

@@ -7,8 +7,6 @@ with Virtual(seed=1) as system:
     assert probe.expect(Greeting).text == "hello"
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from threading import Condition
 from typing import Any, TypeVar

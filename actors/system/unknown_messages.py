@@ -1,7 +1,5 @@
 """How Raftyard's own actors treat a message that they do not know."""
 
-from __future__ import annotations
-
 from ..errors import InvalidRequest
 from .context import Context
 from .promise import Promise

@@ -1,7 +1,5 @@
 """Virtual time: one handler at a time, one heap, one seed. Hours pass in seconds, and every run is reproducible."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable, Sequence

@@ -4,8 +4,6 @@ A handler that waits suspends its stack, and its cell leaves its mailbox alone. 
 other, so the seed decides who continues first.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Callable, Sequence

@@ -3,8 +3,6 @@
 Times are in milliseconds since 1970 in UTC.
 """
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta, tzinfo
 
 from ..errors import nearest_word
@@ -47,7 +45,7 @@ def _zone(name: str) -> tzinfo:
 
     try:
         return ZoneInfo(name)
-    except (ValueError, OSError, LookupError):
+    except ValueError, OSError, LookupError:
         known = available_timezones()
     if not known:
         raise UnknownZone(

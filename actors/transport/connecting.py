@@ -1,7 +1,5 @@
 """Creates the transport of a replicated state machine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any

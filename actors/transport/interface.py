@@ -1,7 +1,5 @@
 """What the rest of the program needs from a transport, and how to create one."""
 
-from __future__ import annotations
-
 import re
 from typing import Any, Protocol
 

@@ -1,8 +1,6 @@
 """Access to the transport: each process has a CURVE key pair, which everyone with the shared secret can derive from
 its address."""
 
-from __future__ import annotations
-
 import hashlib
 
 import zmq

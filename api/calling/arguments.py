@@ -1,7 +1,5 @@
 """Reads the arguments that the verbs of `Client` have in common: names and durations."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from raftyard.actors.errors import InvalidRequest

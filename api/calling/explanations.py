@@ -1,8 +1,6 @@
 """Adds details to errors for Python programmers: the service, the field, and the name that was probably meant. The
 command line finds these in its own arguments and files."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 

@@ -4,8 +4,6 @@ Requests block, so asyncio waits for each item in a thread. That thread does not
 would exhaust the pool. It ends as soon as its task is cancelled.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress

@@ -1,7 +1,5 @@
 """Persistent connections to a server, for clients that send a request for every keystroke."""
 
-from __future__ import annotations
-
 import ssl
 import threading
 from http.client import HTTPConnection, HTTPException, HTTPResponse
@@ -23,7 +21,7 @@ class KeptConnections:
             try:
                 kept.sock.settimeout(timeout_s)
                 return exchange(kept, request)
-            except (HTTPException, OSError):
+            except HTTPException, OSError:
                 kept.close()
         self._own.connection = kept = connection_for(request, timeout_s, context)
         return exchange(kept, request)

@@ -1,7 +1,5 @@
 """Reads the notation for links that `Client.cut` and `Client.restore` share with scenarios."""
 
-from __future__ import annotations
-
 ALL = "*"
 """In the matrix of `PUT connections`, this stands for every node."""
 

@@ -1,7 +1,5 @@
 """The verbs of `Client` that return output as it appears: logs, events and commands in replicas."""
 
-from __future__ import annotations
-
 import math
 import shlex
 from base64 import b64decode, b64encode

@@ -1,7 +1,5 @@
 """How commands wait: they ask repeatedly, with a time limit, and sit out elections."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Callable, Iterator

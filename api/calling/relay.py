@@ -4,8 +4,6 @@ A frame has the number of its connection, its kind and its data. Each connection
 way, so one that nobody reads neither delays the others nor fills the memory.
 """
 
-from __future__ import annotations
-
 import itertools
 import socket
 import struct

@@ -1,7 +1,5 @@
 """Selects the replica in which a command runs, for programs and the command line."""
 
-from __future__ import annotations
-
 import re
 from shlex import quote
 

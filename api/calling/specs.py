@@ -3,8 +3,6 @@
 Only type checkers use them. None resets a field, and docs/services.md explains each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal, Required, TypedDict
 

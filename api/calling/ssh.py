@@ -4,8 +4,6 @@ One login serves all requests of a program. It runs `raftyard relay`, which know
 server on its machine, so the server needs no open port, and SSH no port forwarding.
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Whether a client trusts a server with HTTPS whose certificate no authority has confirmed."""
 
-from __future__ import annotations
-
 import hmac
 import json
 import ssl
@@ -79,7 +77,7 @@ def proven_certificate(url: str, token: str | None, timeout_s: float) -> bytes:
             raise errors.Unavailable(why, hint="retry in 1 s")
         answer = json.load(response)
         sent = str(answer.get("proof", "")).encode()
-    except (HTTPException, ValueError, AttributeError):
+    except HTTPException, ValueError, AttributeError:
         sent = b""
     finally:
         connection.close()

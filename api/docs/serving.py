@@ -1,7 +1,5 @@
 """Serves /docs: Swagger UI with the OpenAPI document of the server. Nothing is loaded from elsewhere."""
 
-from __future__ import annotations
-
 from importlib.util import find_spec
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The original program compared addresses as text, so cutting `localhost:8003` had
 `0.0.0.0:8003`.
 """
 
-from __future__ import annotations
-
 # Common names for the local machine.
 LOCAL_HOSTS = frozenset({"localhost", "127.0.0.1", "0.0.0.0", "::1", "[::1]", "::", "[::]"})
 

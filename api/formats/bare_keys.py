@@ -3,8 +3,6 @@
 Everything else stays strict. A YAML parser would accept such keys, too, but misread values such as `010` and `no`.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from itertools import accumulate

@@ -1,7 +1,5 @@
 """Reads the JSON body of a request, and reports the position of each error."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any, Generic, TypeVar

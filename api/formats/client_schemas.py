@@ -1,7 +1,5 @@
 """Adjusts the OpenAPI document to how client generators read it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

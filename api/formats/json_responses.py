@@ -1,7 +1,5 @@
 """Writes results to responses as JSON."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import falcon

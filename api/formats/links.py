@@ -1,7 +1,5 @@
 """Links as JSON: durations have units, and both ends are given by address. The faults are those in LINK_FAULTS."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """The formats in which pages of logs are written to a response."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..interface import Answer, LogLines

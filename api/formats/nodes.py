@@ -1,7 +1,5 @@
 """Nodes as JSON: how requests identify nodes by address, and parts of a node's own view."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftyard.actors import requests as m

@@ -1,7 +1,5 @@
 """Writes errors as application/problem+json (RFC 9457), and converts Falcon's own errors."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Iterable
 from http import HTTPStatus

@@ -1,7 +1,5 @@
 """Reads query parameters: `?wait=executed&timeout=5s`, `?log=10..20`, `?limit=50&offset=100`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection
 from datetime import UTC, datetime

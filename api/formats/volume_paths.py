@@ -4,8 +4,6 @@ client: `/volumes/%2Fsrv%2Fdb/move`.
 WSGI decodes a path before it is routed, so the name is taken from the original one.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Any
 from urllib.parse import unquote

@@ -9,8 +9,6 @@ asked before get the same answer as the first time, so nothing is asked twice. C
 therefore be safe to repeat; where it is not, `without_deferring` makes it wait in its thread.
 """
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -8,8 +8,6 @@ Waitress asks all connections what they wait for before each wait, and is woken 
   response, so a request and its response change nothing.
 """
 
-from __future__ import annotations
-
 import socket
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Streaming responses: data is written when something happens, and no thread is occupied in the meantime."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from queue import SimpleQueue
 from typing import Protocol

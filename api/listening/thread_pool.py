@@ -1,7 +1,5 @@
 """The threads that process requests."""
 
-from __future__ import annotations
-
 import logging
 from collections import deque
 from threading import Lock, Thread

@@ -1,7 +1,5 @@
 """The files of the dashboard that browsers load."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 TYPES = {

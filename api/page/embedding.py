@@ -1,7 +1,5 @@
 """Writes the dashboard with a recorded run as a single HTML file that opens without a server or a network."""
 
-from __future__ import annotations
-
 import html
 import json
 import posixpath

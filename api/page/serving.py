@@ -1,7 +1,5 @@
 """Serves the dashboard: the files in this folder, on the port of the server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import cached_property
 from hashlib import sha256

@@ -1,7 +1,5 @@
 """Tells clients who they are, so that they can offer what their token allows."""
 
-from __future__ import annotations
-
 from falcon import Request, Response
 
 from ..access import caller_of

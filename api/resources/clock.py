@@ -1,7 +1,5 @@
 """The clock of the server: real time, or with `--clock virtual` simulated time that can be controlled."""
 
-from __future__ import annotations
-
 from falcon import Request, Response
 
 from ..errors import Conflict

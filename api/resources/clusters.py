@@ -1,7 +1,5 @@
 """Clusters: list, show, create, replace and remove them."""
 
-from __future__ import annotations
-
 from time import process_time
 
 import falcon

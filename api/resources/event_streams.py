@@ -8,8 +8,6 @@ A client is a position in the log and a Line. Nothing is queued for it: a slow c
 the previous data, starting from its position, or learns that those events are no longer stored.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from threading import Event as Flag, Lock, Thread

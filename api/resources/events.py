@@ -1,7 +1,5 @@
 """Events: as a list, by long polling, or as a stream that can be resumed."""
 
-from __future__ import annotations
-
 from falcon import Request, Response
 
 from ..errors import Malformed

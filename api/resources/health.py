@@ -1,7 +1,5 @@
 """For monitoring: whether the server runs, whether it is ready, and its metrics."""
 
-from __future__ import annotations
-
 from falcon import Request, Response
 
 from ..errors import NotFound, Unavailable

@@ -1,7 +1,5 @@
 """The history: changes, problems and decisions, also from before a restart."""
 
-from __future__ import annotations
-
 from falcon import Request, Response
 
 from raftyard.actors.responses import HistoryList

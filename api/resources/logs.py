@@ -1,7 +1,5 @@
 """Logs: the output of replicas as a list, as plain text, or as a stream."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Iterator

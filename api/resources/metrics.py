@@ -1,7 +1,5 @@
 """The metrics of a host in the text format of Prometheus, built for each request from what the host knows."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from typing import TYPE_CHECKING, Literal

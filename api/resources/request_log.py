@@ -1,7 +1,5 @@
 """The request log of domains, in the formats of other logs."""
 
-from __future__ import annotations
-
 import time
 from shlex import quote
 

@@ -1,7 +1,5 @@
 """Service calls: queue one, and wait until it is executed."""
 
-from __future__ import annotations
-
 import re
 
 import falcon

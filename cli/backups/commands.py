@@ -1,7 +1,5 @@
 """`raftyard backup`, `restore`, `recover` and `rotate-key`: work with the data of a whole cluster."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 from pathlib import Path

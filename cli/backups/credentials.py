@@ -1,7 +1,5 @@
 """Reads the credentials of a restic repository from the user."""
 
-from __future__ import annotations
-
 import os
 import sys
 

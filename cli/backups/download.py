@@ -1,7 +1,5 @@
 """Reads a backup of the cluster from a restic repository. It only writes there to rebuild an unreadable index."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from tempfile import TemporaryDirectory

@@ -7,8 +7,6 @@ entry that was committed before the backup started. A restore gives it to all me
 can have voted.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import zipfile
 import zlib

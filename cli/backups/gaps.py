@@ -1,7 +1,5 @@
 """Lists what services need but no backup contains."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Gives restored services the permissions and host ties that they had on their former hosts, now for the new host."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path

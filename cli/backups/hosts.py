@@ -4,8 +4,6 @@ A restore recreates the clusters in a single process. It keeps the state, but no
 have new keys and tokens, so former hosts that are still running cannot take part.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """Lets root back up and recover an installed server without repeating its settings."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

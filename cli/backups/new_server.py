@@ -1,7 +1,5 @@
 """Gives an empty server the data and the settings of a restored cluster."""
 
-from __future__ import annotations
-
 import os
 from contextlib import redirect_stdout
 from io import StringIO

@@ -1,7 +1,5 @@
 """Follows a restored cluster until its volumes are back and its services run, and says what remains to be done."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from urllib.parse import quote

@@ -5,8 +5,6 @@ the previous files are kept next to the new ones. Other hosts that come back are
 differ.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`raftyard backup --to`, `--now`, `--show` and `--stop`: the backups that the server makes of its cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from shlex import quote
 

@@ -3,8 +3,6 @@
 This only writes the state and the settings. The server then restores the volumes, also if the command is interrupted.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

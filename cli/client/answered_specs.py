@@ -1,7 +1,5 @@
 """Decodes the specs in a server's answers."""
 
-from __future__ import annotations
-
 import msgspec
 
 from raftyard.actors.state.specs.service import ServiceSpec

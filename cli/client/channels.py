@@ -4,8 +4,6 @@ One request waits for output while others send input. Requests state their posit
 request whose answer was lost can be repeated without losing or duplicating data.
 """
 
-from __future__ import annotations
-
 from base64 import b64decode, b64encode
 from collections.abc import Callable
 from contextlib import suppress

@@ -10,8 +10,6 @@
 several things, and `with_client` for all others.
 """
 
-from __future__ import annotations
-
 import copy
 import functools
 import sys
@@ -227,7 +225,7 @@ def names_of(kind: str) -> Callable[[click.Context, click.Parameter, str], list[
                 return short
             listed = client.ask_server("GET", kind) if kind in ("clusters", "tokens", "receivers") else client.all(kind)
             names = TABLES[kind].names(listed["results"])
-        except (Failed, RaftyardError):
+        except Failed, RaftyardError:
             return []
         return _starting_with(start, list_short_names(names, project)) or _starting_with(start, names)
 

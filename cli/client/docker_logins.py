@@ -1,7 +1,5 @@
 """The user's own registry logins, and how they are passed on to a cluster."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from pathlib import Path
@@ -24,7 +22,7 @@ def find_docker_login(registry: str) -> RegistryLogin | None:
     for file in filter(os.path.isfile, _list_config_files()):
         try:
             found = sdk("docker.auth").load_config(str(file)).resolve_authconfig(registry) or {}
-        except (sdk("docker.errors").DockerException, AttributeError, KeyError, TypeError, ValueError):
+        except sdk("docker.errors").DockerException, AttributeError, KeyError, TypeError, ValueError:
             # The message of the SDK could contain the password.
             raise Failed(f"your login for {registry} cannot be read; check {file} and its credential helper") from None
         username, password = (found.get(key) or found.get(key.title()) for key in ("username", "password"))

@@ -1,7 +1,5 @@
 """Extracts the files that a replica sends, and ensures that they cannot affect anything outside their destination."""
 
-from __future__ import annotations
-
 import tarfile
 from pathlib import Path
 

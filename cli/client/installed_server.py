@@ -1,7 +1,5 @@
 """How commands find the server that `raftyard install` has installed on this machine."""
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING
 

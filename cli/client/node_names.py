@@ -1,7 +1,5 @@
 """Replaces the addresses of nodes in a response by the names that people know."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from raftyard.actors.errors import NotPermitted

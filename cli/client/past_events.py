@@ -1,7 +1,5 @@
 """Reads a cluster's history, and combines it with the events that the server only has in memory."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`raftyard relay`: the server's end of an `ssh://` connection (see `api/calling/ssh.py`)."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

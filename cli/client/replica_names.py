@@ -1,7 +1,5 @@
 """The names of replicas on the command line: `web.2`, or `web` for any of them."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping
 from typing import Any

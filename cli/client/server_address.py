@@ -1,7 +1,5 @@
 """Finds the address and the token of the server in the settings."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Mapping
 from pathlib import Path
@@ -65,5 +63,5 @@ def _read_dotenv(folder: Path) -> dict[str, str]:
     """Return the variables in the `.env` of a directory, or none if it cannot be read."""
     try:
         return read_variables(folder / ".env")
-    except (SettingError, OSError):
+    except SettingError, OSError:
         return {}

@@ -1,8 +1,6 @@
 """In the directory of the Compose project shop, `web` means `shop_web`, unless a service has that exact name. The same
 applies to volumes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

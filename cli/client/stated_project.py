@@ -1,7 +1,5 @@
 """Reads the project that options before a command select, as in `raftyard -p shop exec web sh`."""
 
-from __future__ import annotations
-
 import click
 
 from raftyard.actors.projects.file import WrongFile

@@ -1,7 +1,5 @@
 """Completes the names of a project, and says which name a mistyped one may have meant."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Streams archives to and from the `tar` of a replica."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Connects the terminal, or the input and output, of this command to a channel."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

@@ -4,8 +4,6 @@ A separate service, the importer, receives each directory. It is only removed on
 exists, no deployment mistakes the incomplete volume for the real data.
 """
 
-from __future__ import annotations
-
 import os
 import stat
 import tarfile
@@ -73,7 +71,7 @@ def _check_no_writers(directories: tuple[str, ...]) -> None:
         api = user_engine()
         mounts = [DataMount(os.path.abspath(directory)) for directory in directories]
         writers = () if api.is_remote else container_writers(api, mounts)
-    except (EngineAway, EngineRefused, EngineFailure):
+    except EngineAway, EngineRefused, EngineFailure:
         return  # Without an engine to ask, only changes during the copy are noticed.
     if writers:
         raise Failed(f"the container {still_writes(writers[0])}, and run the command again")

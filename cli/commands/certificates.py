@@ -1,7 +1,5 @@
 """`raftyard certificate`: the certificates of domains."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import click

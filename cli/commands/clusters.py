@@ -1,7 +1,5 @@
 """`raftyard cluster`: the clusters of a server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import click

@@ -1,7 +1,5 @@
 """`raftyard cp`: copies files between this machine and a replica, with the `tar` of the replica."""
 
-from __future__ import annotations
-
 import io
 import os
 import posixpath

@@ -1,7 +1,5 @@
 """`raftyard dns`: have the cluster keep the DNS records of its domains."""
 
-from __future__ import annotations
-
 import sys
 import time
 from contextlib import suppress

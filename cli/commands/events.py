@@ -1,7 +1,5 @@
 """`raftyard events`: the events of a cluster, from its history and as they happen."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from datetime import date, datetime, timedelta
@@ -37,7 +35,7 @@ def _read_since(_context: click.Context, _option: click.Parameter, text: str | N
         return text
     try:
         return int(text) if text.isdecimal() else datetime.fromisoformat(text).astimezone().isoformat()
-    except (ValueError, OverflowError):
+    except ValueError, OverflowError:
         raise click.BadParameter("use for example 7d, 90m, 2027-01-31 or '2027-01-31 12:00'") from None
 
 

@@ -1,7 +1,5 @@
 """`raftyard exec`: run a command in a replica."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Sequence
 from typing import Any, TypeVar

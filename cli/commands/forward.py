@@ -1,7 +1,5 @@
 """`raftyard forward`: forwards a port of this machine to a replica's port."""
 
-from __future__ import annotations
-
 import re
 import socket
 from contextlib import suppress

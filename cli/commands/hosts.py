@@ -1,7 +1,5 @@
 """`raftyard host` and `raftyard leave`: the hosts of a cluster that runs on several."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 

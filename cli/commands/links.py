@@ -1,7 +1,5 @@
 """`raftyard link`: inspect, cut, restore and impair the connections between nodes."""
 
-from __future__ import annotations
-
 from typing import get_type_hints
 
 import click

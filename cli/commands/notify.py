@@ -1,7 +1,5 @@
 """`raftyard notify`: who is notified of problems."""
 
-from __future__ import annotations
-
 import sys
 from shlex import quote
 

@@ -3,8 +3,6 @@
 Exit codes: 0 if no more replicas would wait than now, otherwise 1. cli/errors.py defines all other codes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """`raftyard registry`: the logins with which all hosts pull images."""
 
-from __future__ import annotations
-
 import sys
 
 import click

@@ -1,7 +1,5 @@
 """`raftyard ps` and `raftyard stats`: the replicas of all services, as users of Docker know them."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """`raftyard replicas`: the containers and processes on this machine, even if their server no longer exists."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress

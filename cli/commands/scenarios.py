@@ -3,8 +3,6 @@
 Exit codes: 0 passed, 1 a property was violated or a step failed, 2 an invalid file, 3 no response from --url.
 """
 
-from __future__ import annotations
-
 import importlib
 import json
 import os

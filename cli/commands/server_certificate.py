@@ -1,8 +1,6 @@
 """`raftyard certificate server`: the certificate with which a server answers HTTPS, for clients that cannot check it
 with the token."""
 
-from __future__ import annotations
-
 import ssl
 from base64 import b64encode
 from hashlib import sha256

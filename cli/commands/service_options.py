@@ -1,7 +1,5 @@
 """The options that describe a change to a service, for changes and for previews."""
 
-from __future__ import annotations
-
 import functools
 import json
 import re

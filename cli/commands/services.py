@@ -1,7 +1,5 @@
 """`raftyard service`: create, inspect, scale, update and remove services, and read their logs."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`raftyard stack`: deploy the services of Compose files together, and follow their progress."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """`raftyard service switchover`, `rebuild-standby`, `upgrade` and `revert-upgrade`, for databases with standbys."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from datetime import UTC, datetime
 from functools import cache

@@ -1,7 +1,5 @@
 """`raftyard status`: whether all is well, and if not, what is wrong."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`raftyard task`: the replicas of all services, and where they run."""
 
-from __future__ import annotations
-
 import click
 
 from raftyard.api.client import Client

@@ -1,7 +1,5 @@
 """`raftyard token`: who may use the clusters, and what they may do."""
 
-from __future__ import annotations
-
 import click
 
 from raftyard.api.client import Client

@@ -1,7 +1,5 @@
 """`raftyard top`: an overview of a cluster in the terminal. The dashboard shows more detail."""
 
-from __future__ import annotations
-
 import sys
 from datetime import datetime
 from typing import TYPE_CHECKING, Any

@@ -4,8 +4,6 @@ lists, separated by spaces, the words that get the same advice.
 A test checks the arguments of every `raftyard` command that is written here in backquotes.
 """
 
-from __future__ import annotations
-
 _IN_FILE = "in the Compose file, and run `raftyard up`"
 _WITH_DOCKER = "on the host of the container, `docker compose {}` still works"
 _OMIT = "it is not needed here; omit it"

@@ -1,7 +1,5 @@
 """Adapts the root command to users of Docker Compose. `--help` loads this module, so the advice is imported late."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

@@ -1,7 +1,5 @@
 """Accepts the options of Compose where its users type them: `raftyard -f production.yaml up`."""
 
-from __future__ import annotations
-
 import click
 
 STATED_PROJECT = "raftyard.project"

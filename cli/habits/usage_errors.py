@@ -1,7 +1,5 @@
 """Finds the advice for an unknown command, an unknown option, or an argument that a command does not take."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import click

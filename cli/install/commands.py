@@ -1,7 +1,5 @@
 """`raftyard install`, `raftyard upgrade` and `raftyard uninstall`."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator, Mapping
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Provides Docker Compose, which reads Compose files and builds their images."""
 
-from __future__ import annotations
-
 import shutil
 from http.client import HTTPException
 from pathlib import Path

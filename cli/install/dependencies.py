@@ -1,8 +1,6 @@
 """The other programs that a server uses: finds out which versions are installed, and installs missing programs from the
 distribution's packages."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -1,8 +1,6 @@
 """Preserves the settings of a server during an upgrade from a version in which systemd read the settings file, with a
 different syntax."""
 
-from __future__ import annotations
-
 import os
 import re
 

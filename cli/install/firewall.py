@@ -1,7 +1,5 @@
 """The ports that a server needs, and the commands that open them in an active firewall."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """How the server becomes a host of a cluster. Only its first start needs these settings."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 from pathlib import Path

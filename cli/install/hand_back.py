@@ -1,8 +1,6 @@
 """Hands the projects of an installed server back to Docker Compose, which can then continue with their data, as after
 `down`."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 
@@ -28,7 +26,7 @@ def list_installed_stacks() -> Stacks | None:
     if it does not answer."""
     try:
         services = installed_client(ANSWER_S).all("services")["results"]
-    except (RaftyardError, SettingError):
+    except RaftyardError, SettingError:
         return None
     return _group_by_stack([(service.get("stack", ""), service["name"]) for service in services])
 

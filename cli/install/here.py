@@ -1,7 +1,5 @@
 """Installs the server on this machine."""
 
-from __future__ import annotations
-
 import shutil
 from pathlib import Path
 from typing import NamedTuple

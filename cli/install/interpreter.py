@@ -3,8 +3,6 @@
 Shell scripts do the work, because a new host and a damaged installation need it before they can run any of our code.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Checks that a server could listen where its settings say, before the installer changes anything."""
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Mapping

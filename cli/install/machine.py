@@ -1,7 +1,5 @@
 """What an installation changes on this machine besides its files: a user, its access to the engine, and the service."""
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

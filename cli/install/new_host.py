@@ -1,7 +1,5 @@
 """`raftyard install USER@HOST`: adds another machine to this cluster."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterable
 from urllib.parse import urlsplit

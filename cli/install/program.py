@@ -5,8 +5,6 @@ service's user cannot enter, or may be deleted later. Processes of the previous 
 ports, keep using their own environment.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import sys

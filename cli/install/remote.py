@@ -1,7 +1,5 @@
 """`raftyard install USER@HOST`: sends this version to another machine over SSH, and installs it there."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """Removes an installed server from this machine."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress
@@ -42,7 +40,7 @@ def other_hosts() -> int:
     server does not answer."""
     try:
         hosts = installed_client(ANSWER_S).ask("GET", "hosts")["results"]
-    except (RaftyardError, SettingError):
+    except RaftyardError, SettingError:
         return 0
     return len(hosts) - 1 if any(host["is_here"] for host in hosts) else 0
 

@@ -1,7 +1,5 @@
 """Returns to the settings and the program of a working server when an installation fails."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress

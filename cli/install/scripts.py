@@ -1,7 +1,5 @@
 """The shell scripts for the steps that have to work without Python."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 BUILD_SCRIPTS = ("apt_update.sh", "provide_python.sh", "download_python.sh", "make_program.sh")

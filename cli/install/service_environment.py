@@ -3,8 +3,6 @@
 Systemd has a syntax of its own: it would ignore `export KEY_FILE=…`, and take a comment for a part of the value.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The settings of an installed server. Users edit the file, and `service_environment.py` passes it on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from importlib.resources import files
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The settings that `raftyard install USER@HOST` copies, so that a service behaves the same on every host."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from pathlib import Path

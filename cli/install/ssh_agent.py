@@ -1,7 +1,5 @@
 """Finds the SSH agent of the user who has called sudo, which removes SSH_AUTH_SOCK from the environment."""
 
-from __future__ import annotations
-
 import os
 import stat
 from collections.abc import Mapping

@@ -1,7 +1,5 @@
 """Packs the running program into a wheel, so that it can be installed elsewhere, whatever it was installed from."""
 
-from __future__ import annotations
-
 from base64 import urlsafe_b64encode
 from hashlib import sha256
 from importlib.metadata import distribution

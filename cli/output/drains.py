@@ -1,7 +1,5 @@
 """Shows the server's verdict on the drain of nodes, until their machines can be rebooted."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from shlex import quote
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """Events as sentences, from the templates of the dashboard (api/page/): what happened together is one line."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterable

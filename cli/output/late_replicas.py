@@ -1,7 +1,5 @@
 """Says what `ps` knows about the replicas of services that are not ready in time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from raftyard.actors.errors import RaftyardError

@@ -1,7 +1,5 @@
 """Prints the output of replicas, and says which lines are missing from it."""
 
-from __future__ import annotations
-
 import json
 import re
 import sys

@@ -1,7 +1,5 @@
 """What services used over the last hours, for `raftyard stats --since`."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

@@ -1,7 +1,5 @@
 """Lists the published ports of services."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from typing import TYPE_CHECKING
 

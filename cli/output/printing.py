@@ -1,7 +1,5 @@
 """How commands print responses: a table for people, JSON for programs."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, TypeVar

@@ -1,7 +1,5 @@
 """Describes the backups that are made before releases."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import TYPE_CHECKING
 

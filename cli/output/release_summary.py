@@ -1,7 +1,5 @@
 """The last lines of a deployment: what it has changed, or why it has failed, what runs now, and what to do."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING
 

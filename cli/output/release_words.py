@@ -1,7 +1,5 @@
 """The words for releases, in their list, in events, and in the plan of a rollback."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Says how the replicas of a service are replaced."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Keeps output up to date: in place on a terminal, and elsewhere by printing what has changed."""
 
-from __future__ import annotations
-
 import os
 import re
 import sys

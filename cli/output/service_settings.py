@@ -1,7 +1,5 @@
 """The settings of a service for people: what was specified, one line for each."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator, Mapping
 from typing import Any

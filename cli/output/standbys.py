@@ -1,8 +1,6 @@
 """Shows a database with standbys: its primary, how far each standby is behind, and whether it would survive a
 failure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from raftyard.actors.problems.words import format_size

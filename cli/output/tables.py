@@ -1,7 +1,5 @@
 """The columns of the tables, shared by all commands."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any
 
 from raftyard.actors.problems.words import format_size, span

@@ -1,7 +1,5 @@
 """Shows the backups of a volume, and waits until one has been made or restored."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Iterator
 from shlex import quote

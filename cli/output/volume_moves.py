@@ -1,7 +1,5 @@
 """Shows how far the move of a volume is, until it ends."""
 
-from __future__ import annotations
-
 import click
 
 from raftyard.actors.problems.words import format_size, some

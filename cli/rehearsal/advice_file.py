@@ -1,7 +1,5 @@
 """The override file with the advice of a rehearsal: its text, and how it is saved and used."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from math import inf
@@ -69,7 +67,7 @@ def check_destination(file: Path, sources: Sources) -> None:
         raise Invalid(f"--save-advice: the advice builds on {file}, so it cannot replace it; choose another name")
     try:
         is_replaceable = not file.exists() or not file.stat().st_size or read_text(file).startswith(_HEADER)
-    except (OSError, ValueError):
+    except OSError, ValueError:
         is_replaceable = False
     if not is_replaceable:
         raise Invalid(f"--save-advice: {file} exists, and is not earlier advice; remove it, or choose another name")

@@ -3,8 +3,6 @@
 Exit codes: 1 if a limit is exceeded, or a service does not start. cli/errors.py defines all other codes.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Compares a rehearsal with the limits that the user has set."""
 
-from __future__ import annotations
-
 from math import inf
 
 from raftyard.actors.rehearsal.rehearsal import Report

@@ -1,7 +1,5 @@
 """Reads which volumes the images on this machine declare. Nothing is pulled, and no engine is required."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Reads a Compose project as `raftyard up` does on the first server, but without a server."""
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Collection, Mapping, Sequence
@@ -81,7 +79,7 @@ class ProjectReader:
             try:
                 loaded = load(sources._replace(variables=(*sources.variables, *_EXAMPLES)), self._stack)
                 return self._prepare_project(loaded)
-            except (WrongFile, InvalidRequest):
+            except WrongFile, InvalidRequest:
                 return None
 
     def _prepare_project(self, loaded: Loaded) -> Project:

@@ -1,7 +1,5 @@
 """Copies the hosts of a real cluster, and the placement and start times of a stack there. It only sends GET."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable, Mapping
 from statistics import median

@@ -1,7 +1,5 @@
 """Says which services stay down until a person intervenes after a lost host, a crash or a bad release, and why."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from math import inf
 

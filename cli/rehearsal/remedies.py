@@ -1,7 +1,5 @@
 """The remedies of a rehearsal in words: what to do, what that costs, and what it has changed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from math import inf
 

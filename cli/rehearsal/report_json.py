@@ -1,7 +1,5 @@
 """A rehearsal as JSON. Services and volumes have their names in the cluster, and times without a limit are null."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from math import inf
 

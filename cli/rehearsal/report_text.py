@@ -1,8 +1,6 @@
 """Formats a rehearsal as text: its table, the advice, the table that results from following the advice, and the
 assumptions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from itertools import chain, zip_longest
 from math import inf

@@ -1,7 +1,5 @@
 """Distinguishes a project's settings and source code from its data, among the paths that services may write to."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from raftyard.actors.projects.binds import binds_in

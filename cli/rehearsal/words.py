@@ -1,7 +1,5 @@
 """The names, times and assumptions of a rehearsal, in words."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from functools import partial
 from math import ceil, inf

@@ -1,7 +1,5 @@
 """`raftyard serve`, `init` and `join`: run a server in the foreground."""
 
-from __future__ import annotations
-
 import gc
 import os
 from pathlib import Path

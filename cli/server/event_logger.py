@@ -1,7 +1,5 @@
 """Writes the sentences of `raftyard events` to the server's log, under a rate limit."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import Counter

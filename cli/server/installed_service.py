@@ -1,7 +1,5 @@
 """What is different for a server that runs as the service of `raftyard install`."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import sys

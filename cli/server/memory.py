@@ -1,7 +1,5 @@
 """Keeps the memory of a server small. These settings concern the whole process, so the library leaves them alone."""
 
-from __future__ import annotations
-
 import ctypes
 import mimetypes
 import os

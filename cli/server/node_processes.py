@@ -1,7 +1,5 @@
 """`raftyard serve --processes`: each node of cluster 0 in a process of its own, as hosts of one cluster."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Prints what a server says when it starts and stops."""
 
-from __future__ import annotations
-
 import os
 import sys
 

@@ -1,7 +1,5 @@
 """`raftyard serve`: runs a server until it is stopped, and reports where it listens and who leads."""
 
-from __future__ import annotations
-
 import gc
 import logging
 import sys

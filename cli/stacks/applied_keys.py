@@ -3,8 +3,6 @@
 That `up` replaces containers although their file may be the same. Delete this module in the release after 0.10.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -1,7 +1,5 @@
 """Starts the services that a one-off command depends on, as Docker Compose does."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Mapping
 from contextlib import redirect_stdout

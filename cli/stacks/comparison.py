@@ -1,7 +1,5 @@
 """Refuses a takeover that would leave data behind or lose a value, and lists what else would change."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Stops the containers that Docker Compose has for a project, and then either removes them or starts them again."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Mapping, Sequence
 from concurrent.futures import FIRST_COMPLETED, Future, ThreadPoolExecutor, wait
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Variables and commands may contain secrets anywhere, so no sentence has their values.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 from collections.abc import Iterator, Mapping

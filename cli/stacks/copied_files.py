@@ -1,8 +1,6 @@
 """Raftyard copies the files of secrets and configs, whereas Compose mounts them. This module tells the user so, and
 finds the files that have changed since they were deployed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Finds the volumes that a project's files declare, for `down --volumes`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 
@@ -26,7 +24,7 @@ def list_declared_volumes(sources: Sources, stack: Mapping[str, Any]) -> set[str
         document = load(sources, stack["name"]).document
         name_images(document, stack["name"])
         services = read_stack(stack["name"], document).services
-    except (WrongFile, OSError, InvalidRequest):
+    except WrongFile, OSError, InvalidRequest:
         return None
     mounts = [mount for _, spec in services for mount in spec.volumes if mount.type == "volume"]
     return {name_of(mount, stack["name"]) for mount in mounts if mount.source and not mount.external}

@@ -1,7 +1,5 @@
 """Prints what a deployment has done, and waits for its verdict if the user has asked for that."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from shlex import quote

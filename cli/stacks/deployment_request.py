@@ -1,7 +1,5 @@
 """What the steps of `raftyard up` and `raftyard stack deploy` share: the user's options, and the server's facts."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple
 
 import msgspec

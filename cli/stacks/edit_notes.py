@@ -1,8 +1,6 @@
 """Tells the user of `up` which mounted settings need a restart. Like Compose, `up` does not restart their services,
 because programs may reload their files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`up --rollback-on-failure`: undoes the release of a deployment that has failed."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import redirect_stdout, suppress
 from typing import TYPE_CHECKING

@@ -1,8 +1,6 @@
 """Finds the containers of Docker Compose that are already failing. They would make a takeover fail, after it has caused
 an outage."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import UTC, datetime

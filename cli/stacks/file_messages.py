@@ -1,7 +1,5 @@
 """Shows the server's errors and warnings about a document with the names of the user's files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import TYPE_CHECKING

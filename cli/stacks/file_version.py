@@ -1,7 +1,5 @@
 """Tells `raftyard run` what the project's files say about a service, which may differ from what is deployed."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 
@@ -66,7 +64,7 @@ def warn_of_other_image(client: Client, service: Mapping[str, Any]) -> None:
     choice = _choose_only(stack, service["name"])
     try:
         document = load_chosen(stated_sources(), stack, choice).document
-    except (WrongFile, InvalidRequest):
+    except WrongFile, InvalidRequest:
         return  # The deployed version needs no file.
     name_images(document, stack)
     wanted = str(document["services"][choice.names[0]].get("image") or "")

@@ -3,8 +3,6 @@
 An image that has run under Compose has already imported or migrated its data, so it never delays the return to Compose.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 from typing import Any

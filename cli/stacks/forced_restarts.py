@@ -1,8 +1,6 @@
 """Restarts the services that a deployment has not changed, but has to replace: with `--force-recreate`, and after a
 failed `post_start`."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING, Any, cast
 

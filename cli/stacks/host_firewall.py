@@ -3,8 +3,6 @@
 The server only reads the firewall for new ports. Commands that run as root on its machine check all of them.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress

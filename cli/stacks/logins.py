@@ -1,7 +1,5 @@
 """Offers the user's own registry logins to a cluster whose pulls were denied."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

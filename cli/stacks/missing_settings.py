@@ -1,7 +1,5 @@
 """Prints the lines that a project's files lack to give the same ports and networks on another server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

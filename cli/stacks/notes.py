@@ -4,8 +4,6 @@ The stack stores the digests of the notes that were true at its last successful 
 another machine, or in CI.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import TYPE_CHECKING
 

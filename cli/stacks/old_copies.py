@@ -1,7 +1,5 @@
 """Finds outdated copies of secrets and configs, without reading the files of a project that has none."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import TYPE_CHECKING
 

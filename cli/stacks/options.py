@@ -1,7 +1,5 @@
 """The options that select the files of a Compose project."""
 
-from __future__ import annotations
-
 import functools
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Changes services in the order of their dependencies, and waits for each change."""
 
-from __future__ import annotations
-
 import time
 from collections import deque
 from collections.abc import Callable, Collection, Mapping

@@ -1,7 +1,5 @@
 """Asks the server for a plan, and prints it."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from typing import TYPE_CHECKING, Any, cast

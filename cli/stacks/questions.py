@@ -1,7 +1,5 @@
 """Asks the user before a command does something that is hard to undo."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import click

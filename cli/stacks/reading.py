@@ -1,7 +1,5 @@
 """Connects the reader of projects to the terminal: its notes are printed, and its questions are asked."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import click

@@ -1,7 +1,5 @@
 """Starts services, and waits until they run. Unlike `--wait`, this does not watch them for crashes afterwards."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from typing import TYPE_CHECKING, Any

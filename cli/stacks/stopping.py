@@ -1,7 +1,5 @@
 """Stops services in the reverse order of their dependencies, for `stop` and `down`."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, suppress

@@ -1,7 +1,5 @@
 """Takes a project over from Docker Compose, and gives it back if the deployment fails."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import signal
@@ -257,7 +255,7 @@ class Takeover:
                 return starting
             _echo(f"waiting for {', '.join(starting)}, which may be importing or migrating data; Ctrl-C interrupts it")
             return [] if wait_until(lambda: not list_starting(), left_s) else list_starting()
-        except (KeyboardInterrupt, Failed, RaftyardError):
+        except KeyboardInterrupt, Failed, RaftyardError:
             return []  # Without its server or engine, the way back fails, too, and says what to do.
 
     def _remove_stack(self) -> None:

@@ -1,7 +1,5 @@
 """Reads what ufw does to a port, from the output of `ufw status`. Pure."""
 
-from __future__ import annotations
-
 import re
 
 from raftyard.actors.problems.networking.firewall_rules import is_listed

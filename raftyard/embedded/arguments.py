@@ -1,7 +1,5 @@
 """Turns the arguments of `Yard` into the settings of a server, and rephrases their errors for Python callers."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Mapping

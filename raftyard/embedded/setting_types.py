@@ -1,7 +1,5 @@
 """The settings that `Yard` takes as further arguments. Written by docs/generate.py, for type checkers."""
 
-from __future__ import annotations
-
 from typing import Literal, TypedDict
 
 

@@ -1,7 +1,5 @@
 """Applies the faults and conditions of scenarios to the cluster of a Yard, on either clock and from any thread."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from contextlib import suppress

@@ -3,8 +3,6 @@
 Scenarios are imported on first use, because a server needs none of them, and they take 0.2 s and several megabytes.
 """
 
-from __future__ import annotations
-
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial, wraps

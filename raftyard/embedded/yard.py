@@ -1,7 +1,5 @@
 """Yard: opens, connects to and closes a cluster. Its verbs are in verbs.py."""
 
-from __future__ import annotations
-
 import atexit
 import os
 from collections.abc import Callable, Generator, Mapping, Sequence
@@ -292,7 +290,7 @@ class Yard(Verbs):
             try:
                 self._sleep(FOLLOW_S)
                 lines = self.ask("GET", path, **query)["results"]
-            except (UnknownService, SystemClosed):
+            except UnknownService, SystemClosed:
                 return
             seen = {tuple(line.values()) for line in known}
             new = [line for line in lines if tuple(line.values()) not in seen]

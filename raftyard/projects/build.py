@@ -1,7 +1,5 @@
 """Builds the images that a document defines with `build`, using Docker Compose, and makes its services run them."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Collection, Mapping

@@ -1,7 +1,5 @@
 """Tells the server which defaults of a project's files are in effect, because it only gets the resolved document."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

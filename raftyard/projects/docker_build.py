@@ -4,8 +4,6 @@ Compose 5 needs Buildx 0.17. Debian 12 has no Buildx and Debian 13 an older one,
 which Dockerfiles with `RUN --mount` or `COPY --chmod` need. Without BuildKit, Compose also ignores the platform.
 """
 
-from __future__ import annotations
-
 import base64
 import graphlib
 import os

@@ -1,7 +1,5 @@
 """Asks the server to leave a project's ports and networks to Docker, or to extend its networks to further hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

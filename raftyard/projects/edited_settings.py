@@ -4,8 +4,6 @@ The time of a file only shows that it may have changed, because a checkout or a 
 each mount also gets a digest, which the caller remembers for as long as the mount is known to be unchanged.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress

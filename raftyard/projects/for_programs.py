@@ -1,7 +1,5 @@
 """Reads a Compose project for `Client` and `Yard` as the command line does, but without questions and output."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 

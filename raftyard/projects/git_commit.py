@@ -1,7 +1,5 @@
 """Finds the Git commit of a project, for the list of its releases, and compares it with other commits."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from pathlib import Path
@@ -24,7 +22,7 @@ def find_commit(folder: Path) -> str:
         if not any((parent / ".git").exists() for parent in (folder, *folder.parents)):
             return ""
         status = _run_git(folder, *_STATUS)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return ""
     head = _HEAD.search(status)
     if head is None:
@@ -43,7 +41,7 @@ def is_descendant(folder: Path, commit: str, *, of: str) -> bool:
         headers = _run_git(folder, "cat-file", "commit", later).partition(b"\n\n")[0]
         if earlier.encode() not in _PARENT.findall(headers):
             _run_git(folder, "merge-base", "--is-ancestor", earlier, later)
-    except (OSError, subprocess.SubprocessError):
+    except OSError, subprocess.SubprocessError:
         return False
     return True
 

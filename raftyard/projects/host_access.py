@@ -1,7 +1,5 @@
 """Decides what a stack uses of its host before it is deployed: relative paths, permissions, and where services run."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from functools import partial

@@ -9,8 +9,6 @@ release must not count there, or an import would run with every `up`:
     where a server can write    only code and SQL, the folders of migrations, and what the job's command names
 """
 
-from __future__ import annotations
-
 import os
 import re
 import stat

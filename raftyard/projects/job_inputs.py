@@ -1,8 +1,6 @@
 """Tells the server about the files that jobs mount from their project, so that it notices a new migration
 (`actors/frontdoor/services/job_reruns.py`)."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterable, Mapping, Sequence

@@ -1,7 +1,5 @@
 """Finds the labels that make Docker Compose regard a stack's containers as its own, and as up to date."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Iterator, Mapping, Sequence

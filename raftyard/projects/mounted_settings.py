@@ -1,7 +1,5 @@
 """Reads the settings that a project mounts from this machine, to find the address ranges that it trusts."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,8 +1,6 @@
 """The options for preparing a project, and where its notes go: to a person at a terminal, or to the log of a
 program."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import NamedTuple, Protocol
 

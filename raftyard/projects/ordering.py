@@ -1,7 +1,5 @@
 """Orders services by their dependencies."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable, Mapping
 
 

@@ -1,7 +1,5 @@
 """Keeps a project from replacing another one whose stack has the same name, as when both are in a folder `docker`."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

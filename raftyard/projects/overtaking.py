@@ -5,8 +5,6 @@ would replace. So a deployment names the version of the stack that it has seen, 
 sent again if what has changed is no release, or is known to be older.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial

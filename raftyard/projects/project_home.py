@@ -1,7 +1,5 @@
 """Keeps `~` in a project's files pointing at the home directory that has its data, whichever account deploys it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 

@@ -1,7 +1,5 @@
 """Makes room for a project that publishes the port of Raftyard's own API, as many do with 8000."""
 
-from __future__ import annotations
-
 import shlex
 import socket
 from collections.abc import Collection, Iterator, Mapping

@@ -1,7 +1,5 @@
 """Applies `up SERVICE`, `--no-deps` and `--scale` to a project."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

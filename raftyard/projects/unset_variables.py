@@ -4,8 +4,6 @@ Compose does not say where a variable ends up. So the files are read again with 
 deployed specs show whether there is a value in the place of a marker.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import suppress
@@ -57,7 +55,7 @@ def check_unset_variables(
         return  # Nothing is in use yet.
     try:
         planned = client.ask("POST", "plan", {"stack": {"name": stack, "document": loaded.document}})
-    except (NotFound, InvalidRequest):
+    except NotFound, InvalidRequest:
         return  # The deployment itself explains what is invalid.
     changes = {
         (service["name"], change["field"]): change for service in planned["services"] for change in service["changes"]

@@ -1,7 +1,5 @@
 """The content of a cluster's backup in a restic repository: all that a new server needs, except for volumes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any

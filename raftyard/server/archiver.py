@@ -1,7 +1,5 @@
 """Archiver: copies the state of all clusters and the settings of this server into a restic repository."""
 
-from __future__ import annotations
-
 import json
 import socket
 import time

@@ -1,8 +1,6 @@
 """The keys with which the data directory and backups are encrypted: the lines of the file that KEY_FILE names, with the
 newest one first."""
 
-from __future__ import annotations
-
 import os
 from contextlib import suppress
 from pathlib import Path

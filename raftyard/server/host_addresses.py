@@ -1,7 +1,5 @@
 """Determines the address that a host advertises to the others, from its settings, its data or its routes."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """The connections of one process to the other hosts of its cluster, and what it stores about them. Needs pyzmq."""
 
-from __future__ import annotations
-
 from secrets import token_hex
 from shlex import quote
 from time import monotonic, sleep

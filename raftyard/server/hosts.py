@@ -1,8 +1,6 @@
 """Decides whether this process is a host of a multi-host cluster: because its data says so, or because it is creating
 or joining one now."""
 
-from __future__ import annotations
-
 from secrets import token_hex
 from typing import TYPE_CHECKING, NamedTuple
 

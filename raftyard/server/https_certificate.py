@@ -1,8 +1,6 @@
 """The certificate with which a server answers HTTPS before it has a domain: created by itself, and stored in its data
 directory."""
 
-from __future__ import annotations
-
 import ipaddress
 import socket
 import ssl

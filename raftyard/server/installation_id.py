@@ -1,8 +1,6 @@
 """The ID of an installation. Its replicas carry it, and the names of its anonymous volumes are derived from it, so with
 another ID, services would start without their data."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable
 from pathlib import Path

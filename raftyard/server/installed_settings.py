@@ -1,7 +1,5 @@
 """Reads the settings of the server that `raftyard install` has installed on this machine."""
 
-from __future__ import annotations
-
 import os
 
 from raftyard.actors.installed_paths import DATA, SETTINGS

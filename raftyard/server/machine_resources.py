@@ -1,7 +1,5 @@
 """The resources of this machine, for nodes whose capacity is measured."""
 
-from __future__ import annotations
-
 import os
 
 from raftyard.actors.portable.machine import memory_bytes

@@ -1,8 +1,6 @@
 """Decides whether other machines may send requests without encryption. By default, only installations from before
 Raftyard had HTTPS allow that, because their clients may not support it."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import NamedTuple
 

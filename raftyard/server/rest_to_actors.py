@@ -4,8 +4,6 @@ HTTP thread ── ActorClusters.method ── System.ask ──> Orchestrator, 
 Cluster     ── PortKeeper.open/close ───────────────> Server
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from contextlib import suppress
 from datetime import UTC, datetime

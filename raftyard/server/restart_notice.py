@@ -1,7 +1,5 @@
 """A server that stops tells its clusters that its replicas keep running, so that they are not replaced meanwhile."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from contextlib import suppress
 from threading import Thread

@@ -10,8 +10,6 @@ DATA/.runtimes/   no cluster's folder begins with a dot
   replicas volumes images.json   the runtimes' own
 """
 
-from __future__ import annotations
-
 import os
 import socket
 import time
@@ -380,7 +378,7 @@ def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
 
     try:
         return [leftover.home for leftover in left_containers(user_engine()) if Path(leftover.folder) == folder]
-    except (EngineAway, EngineRefused, EngineFailure):
+    except EngineAway, EngineRefused, EngineFailure:
         return []
 
 

@@ -1,7 +1,5 @@
 """A server whose machine shuts down first hands over its stacks with copies."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from contextlib import suppress

@@ -6,8 +6,6 @@ until then are repeated at the same simulated time. This results in the same clu
 differently.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 from threading import Event, RLock, Thread

@@ -4,8 +4,6 @@ Anyone who may deploy a service can run programs on this machine, so a server wi
 token. So does any later server with its data directory.
 """
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Iterator, Mapping
@@ -102,7 +100,7 @@ def _by_port(environ: Mapping[str, str], port: int) -> Path:
 def _read(file: Path) -> str:
     try:
         return file.read_text(encoding="ascii").strip()
-    except (OSError, ValueError):
+    except OSError, ValueError:
         return ""
 
 

@@ -1,7 +1,5 @@
 """The container engine of the user's `docker` command, for commands that do not need a server."""
 
-from __future__ import annotations
-
 import os
 from typing import TYPE_CHECKING
 

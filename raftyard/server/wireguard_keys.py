@@ -1,7 +1,5 @@
 """The keys with which connectors encrypt the networks between hosts."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 
 

@@ -1,7 +1,5 @@
 """A started yard on virtual time, every promise checked after every event."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

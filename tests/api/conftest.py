@@ -1,7 +1,5 @@
 """What the REST tests share: clusters in memory, and a client for the orchestrator's port and for nodes' ports."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The client for Python programs, against a server: the verbs of scenarios, and the exceptions of embedded clusters."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from inspect import Parameter, signature

@@ -1,7 +1,5 @@
 """Clusters over REST: the formats of the original program, without its errors."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

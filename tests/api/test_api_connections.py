@@ -1,7 +1,5 @@
 """Cutting and restoring links over REST."""
 
-from __future__ import annotations
-
 import pytest
 
 HERE = "localhost:8004"

@@ -1,7 +1,5 @@
 """Events over REST: as a list, as an answer that waits, and as a stream that a client resumes where it was cut off."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import threading

@@ -1,7 +1,5 @@
 """HTTPS and plain HTTP on the same port, and how a client finds out that a certificate is the server's."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Iterator

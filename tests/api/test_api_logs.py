@@ -1,7 +1,5 @@
 """Logs over REST: as a list, as text, and as a stream that goes on until the service is gone."""
 
-from __future__ import annotations
-
 import http.client
 import json
 import socket

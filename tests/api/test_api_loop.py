@@ -1,7 +1,5 @@
 """The event loop: which connections it looks at, and when."""
 
-from __future__ import annotations
-
 import socket
 import threading
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """GET /metrics, as Prometheus reads it, from complete clusters in virtual time."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

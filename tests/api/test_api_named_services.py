@@ -1,7 +1,5 @@
 """Services by their names over REST, and what nodes are for."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import (

@@ -1,7 +1,5 @@
 """The table of operations, read backwards: the request that a client sends for a message."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from urllib.parse import urlencode

@@ -1,7 +1,5 @@
 """Plans over REST: the body reaches the cluster unchanged, and the plan is returned."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import DescribePlan

@@ -1,7 +1,5 @@
 """Errors over REST: one shape for all, saying what happened, to what, and what to do."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

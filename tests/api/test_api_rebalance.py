@@ -1,7 +1,5 @@
 """Rebalancing over REST."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import ChangeSettings, RebalanceRequest

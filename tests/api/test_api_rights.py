@@ -1,7 +1,5 @@
 """What tokens may do over REST: every operation has an entry, and requests without the right reach no cluster."""
 
-from __future__ import annotations
-
 from contextvars import ContextVar
 from threading import Event
 from typing import Any

@@ -1,7 +1,5 @@
 """Access over REST: curl on this machine always, other web pages never, and other machines with a token."""
 
-from __future__ import annotations
-
 import pytest
 from fake_clusters import FakeClusters
 from falcon.testing import TestClient

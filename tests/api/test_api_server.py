@@ -1,7 +1,5 @@
 """The web server on real sockets: ports that open and close while requests run, and a stop that leaves nothing."""
 
-from __future__ import annotations
-
 import errno
 import http.client
 import json

@@ -1,7 +1,5 @@
 """Service calls over REST: the three documented bodies, waiting, and errors."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import SubmitServiceCall

@@ -1,7 +1,5 @@
 """Stacks over REST."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import ChangeStack, RemoveStack

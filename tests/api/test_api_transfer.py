@@ -1,7 +1,5 @@
 """The transfer of leadership over REST."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import TransferRequest

@@ -1,7 +1,5 @@
 """The states of all voters over REST."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.requests import DescribeVoters

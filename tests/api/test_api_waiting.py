@@ -1,7 +1,5 @@
 """With `?wait`, one request makes a change and gets the verdict on it."""
 
-from __future__ import annotations
-
 import json
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

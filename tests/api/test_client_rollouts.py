@@ -1,7 +1,5 @@
 """What `Client` raises when a change fails, and who may ask about a change."""
 
-from __future__ import annotations
-
 import re
 from contextlib import nullcontext
 from pathlib import Path

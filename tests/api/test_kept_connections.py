@@ -1,7 +1,5 @@
 """Clients that send many requests use one connection, as long as the server keeps it open."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

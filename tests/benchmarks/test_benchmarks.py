@@ -1,7 +1,5 @@
 """The benchmarks live, failover, virtual and rest do what they say; how fast is for people to read, not for tests."""
 
-from __future__ import annotations
-
 import json
 import socket
 import threading

@@ -1,7 +1,5 @@
 """The benchmark rebalance reads the challenge's files, and its judge knows each rule."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The benchmark scale places what it says, on small clusters; its figures are not looked at."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

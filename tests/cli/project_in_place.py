@@ -1,7 +1,5 @@
 """A Compose project on the machine of its server."""
 
-from __future__ import annotations
-
 import os
 import shlex
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """`raftyard stack` and `raftyard plan` with a running server, and their errors without one."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from http.server import BaseHTTPRequestHandler, HTTPServer

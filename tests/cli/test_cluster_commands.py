@@ -1,7 +1,5 @@
 """`raftyard status`, `cluster`, `node`, `link`, `task` and `events`, and what all commands share."""
 
-from __future__ import annotations
-
 import json
 import signal
 import subprocess
@@ -51,7 +49,7 @@ def until_answered(holds: Callable[[], Any]) -> None:
         try:
             if holds():
                 return
-        except (RaftyardError, KeyError):  # No leader yet.
+        except RaftyardError, KeyError:  # No leader yet.
             pass
         assert time.monotonic() < end
         time.sleep(0.02)

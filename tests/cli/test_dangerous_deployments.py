@@ -1,7 +1,5 @@
 """A deployment says what it destroys, asks on a terminal, and does not empty a value because a variable is unset."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

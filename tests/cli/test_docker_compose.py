@@ -1,7 +1,5 @@
 """Which Docker Compose is installed and used, and how images are built where it has no BuildKit."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from functools import partial

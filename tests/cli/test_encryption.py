@@ -1,7 +1,5 @@
 """KEY_FILE: what the data directory and backups contain can only be read with a key that is stored elsewhere."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 

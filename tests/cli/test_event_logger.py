@@ -1,7 +1,5 @@
 """The server's log says what happened, within its rate limit and without secrets."""
 
-from __future__ import annotations
-
 import logging
 
 import pytest

@@ -1,7 +1,5 @@
 """`status STACK` keeps to its stack, and `up` outlasts a slow leader."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 

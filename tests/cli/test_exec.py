@@ -1,7 +1,5 @@
 """`raftyard exec`, `cp` and `forward` with replicas that are processes."""
 
-from __future__ import annotations
-
 import errno
 import os
 import pty

@@ -1,7 +1,5 @@
 """What users of Docker Compose type either works, or gets advice that does. The replicas are simulated."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

@@ -1,7 +1,5 @@
 """`raftyard uninstall` leaves anonymous volumes where Docker Compose finds them."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from types import SimpleNamespace
 

@@ -1,7 +1,5 @@
 """Backups of clusters on several hosts, which are restored on one new host."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from pathlib import Path
 from typing import Any

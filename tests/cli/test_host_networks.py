@@ -1,7 +1,5 @@
 """Which addresses a host uses in networks that span all hosts, according to the log."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A host whose data belongs to a cluster that removed it, or to another one, is told what to do."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The certificate of a server: created once, readable only by its owner, valid for the address that it listens on."""
 
-from __future__ import annotations
-
 import ssl
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Which addresses the installer chooses. `tests/engines/test_install_providers.py` has real networks."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

@@ -1,7 +1,5 @@
 """What `raftyard install` finds out about its machine: programs, ports, the SSH agent, and a damaged program."""
 
-from __future__ import annotations
-
 import os
 import socket
 import subprocess

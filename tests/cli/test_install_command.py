@@ -1,7 +1,5 @@
 """The parts of `raftyard install` that need no machine of their own, and what it says where it cannot work."""
 
-from __future__ import annotations
-
 import configparser
 import os
 from importlib.metadata import version

@@ -1,7 +1,5 @@
 """What `raftyard install` asks and says about HTTPS. The installation itself only writes the settings here."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from types import SimpleNamespace
 

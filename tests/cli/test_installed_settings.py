@@ -1,7 +1,5 @@
 """An installed server gets the settings that `raftyard install` has checked, also after an upgrade."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

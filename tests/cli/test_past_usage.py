@@ -1,7 +1,5 @@
 """`raftyard stats --since`: what services used over the last hours."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import click

@@ -1,7 +1,5 @@
 """How answers become tables, and how output is kept up to date."""
 
-from __future__ import annotations
-
 import click
 import pytest
 

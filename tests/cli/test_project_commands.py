@@ -1,7 +1,5 @@
 """The commands that users of Docker Compose type in a project's directory, with simulated replicas."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import subprocess

@@ -1,7 +1,5 @@
 """`raftyard ps` has a row for every replica that should run, with its state in the user's words."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """A read token gets no values: not from any route or stream, not as a digest, and not by testing guesses in plans."""
 
-from __future__ import annotations
-
 import fnmatch
 import json
 import re

@@ -1,7 +1,5 @@
 """`raftyard recover`: the last host that is left continues with what it has."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

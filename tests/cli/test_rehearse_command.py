@@ -1,7 +1,5 @@
 """`raftyard rehearse` in the directory of a project."""
 
-from __future__ import annotations
-
 import json
 import shlex
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Scenarios on an existing cluster in another process, and recordings of its events."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """Tokens with rights against a complete cluster, over REST: who may do what, and who is named as the author."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from typing import Any

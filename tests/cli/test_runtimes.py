@@ -1,7 +1,5 @@
 """The messages of `raftyard serve` about container engines."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from threading import Event
 from types import SimpleNamespace

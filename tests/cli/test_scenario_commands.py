@@ -1,7 +1,5 @@
 """`raftyard scenario`: exit codes, and what is told."""
 
-from __future__ import annotations
-
 import json
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """`raftyard service` against a program whose replicas are processes."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """In a project, short names complete and get suggestions, and a narrow terminal cuts no word."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

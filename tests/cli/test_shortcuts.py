@@ -1,7 +1,5 @@
 """The page "Coming from Compose": each of its commands works, in the order of the page."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import time

@@ -1,7 +1,5 @@
 """Simulated time of a server: it stands still, passes, and is turned back to the same cluster."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Iterator
 from contextlib import closing

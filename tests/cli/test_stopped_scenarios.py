@@ -1,7 +1,5 @@
 """Ctrl-C and SIGTERM during scenarios: the message, the exit code, and that no faults remain."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

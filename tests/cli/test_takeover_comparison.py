@@ -1,7 +1,5 @@
 """Before a takeover, Compose's containers are compared with the files, and `~` means what it has meant for them."""
 
-from __future__ import annotations
-
 import os
 import pwd
 from contextlib import nullcontext

@@ -1,7 +1,5 @@
 """Names and values neither control the terminal, nor start lines of their own, nor turn into options or commands."""
 
-from __future__ import annotations
-
 import json
 import shlex
 import sys

@@ -1,7 +1,5 @@
 """The generated token: the same after a restart, readable only by its owner, found by clients of the same user."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """`raftyard volume` against two nodes with simulated engines, on both of which Docker Compose has left a volume."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from random import Random

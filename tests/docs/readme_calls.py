@@ -1,7 +1,5 @@
 """The requests of the original program, as docs/original.md lists them."""
 
-from __future__ import annotations
-
 JSON = 'curl -X POST -H "Content-Type: application/json" -d '
 # The command lines of the documentation, in their order. tests/docs/test_readme.py compares.
 LINES = (

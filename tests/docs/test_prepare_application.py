@@ -3,8 +3,6 @@
 tests/engines/test_applications.py runs them with real Django, Celery and nginx.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """`python run.py`, as a new user meets it: every documented command line, faults, errors, and a clean end."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """A program can find and ask the four actors, and cannot harm them with a wrong or simultaneous message."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_hosts import ClusterHosts
 

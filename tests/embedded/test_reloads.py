@@ -1,7 +1,5 @@
 """A Yard hands its data over to the process that replaces it, as in a reload of a web server."""
 
-from __future__ import annotations
-
 import os
 import signal
 import socket

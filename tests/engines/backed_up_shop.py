@@ -1,7 +1,5 @@
 """A real server with writers, their volumes and their restic repositories, for the campaign of backups."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

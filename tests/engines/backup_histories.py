@@ -1,7 +1,5 @@
 """Draws the histories of the campaign of backups. A history only depends on its seed, its kind and this file."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Plays a history of backups on a real server, and checks the promises after each round."""
 
-from __future__ import annotations
-
 import os
 import time
 from concurrent.futures import Future, ThreadPoolExecutor

@@ -1,7 +1,5 @@
 """What the campaign of backups promises. Everything is judged by the server's answers, and by plain restic."""
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from contextlib import closing

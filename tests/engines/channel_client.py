@@ -1,7 +1,5 @@
 """A client of the commands that run in real replicas."""
 
-from __future__ import annotations
-
 import time
 from typing import Any
 

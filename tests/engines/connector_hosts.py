@@ -1,7 +1,5 @@
 """Connectors and replicas in plain network namespaces, which start much faster than containers."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """An application with copies on three hosts: its customers, its operator's commands, and the faults of its hosts."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

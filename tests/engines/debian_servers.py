@@ -1,8 +1,6 @@
 """Minimal Debian servers with a real apt, which have none of this machine's programs. `.ci/debian-system` prepares
 their files."""
 
-from __future__ import annotations
-
 import shutil
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Release N needs the table tN. Release 3 has a broken migration, which release 4 repairs.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from http.client import HTTPException
@@ -181,5 +179,5 @@ class RecipeProject(TwinProject):
                 return answer.read().decode().strip()
         except HTTPError as error:
             return f"status {error.code}"
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return "down"

@@ -1,7 +1,5 @@
 """An ACME authority, and visitors of domains on real hosts."""
 
-from __future__ import annotations
-
 import json
 import socket
 import ssl

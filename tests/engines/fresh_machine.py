@@ -1,8 +1,6 @@
 """A machine with systemd, without Raftyard and without a network: namespaces with the files of this machine, whose
 changes stay there."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Callable, Iterator

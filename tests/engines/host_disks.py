@@ -1,7 +1,5 @@
 """The disk of a host, which can lose what was not synced, hang, or fill up."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

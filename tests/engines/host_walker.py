@@ -1,7 +1,5 @@
 """A reader of docs/laptop.md whose cluster has three hosts."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 from reader import Block

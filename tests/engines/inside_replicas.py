@@ -1,7 +1,5 @@
 """What the commands that lead into a replica do, wherever it runs."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Three machines with systemd and Docker, on which `raftyard install` has made a cluster."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import time

@@ -1,7 +1,5 @@
 """A fresh machine on which the commands of the README install a server."""
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

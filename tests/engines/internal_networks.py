@@ -1,7 +1,5 @@
 """Some Docker versions ask no connector for a container whose networks are all internal. See host-networks.md."""
 
-from __future__ import annotations
-
 import os
 from functools import cache
 

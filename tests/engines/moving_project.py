@@ -1,7 +1,5 @@
 """A project's directory, in which a user types commands of both Docker Compose and Raftyard."""
 
-from __future__ import annotations
-
 import shlex
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Real BIND and PowerDNS, each with one zone, on a host of a network that reaches nothing else."""
 
-from __future__ import annotations
-
 import shutil
 import sqlite3
 import subprocess

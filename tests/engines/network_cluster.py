@@ -1,7 +1,5 @@
 """A cluster with one server on each of several hosts with a real network."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from collections.abc import Sequence

@@ -4,8 +4,6 @@ A namespace exists as long as a process in it. `cat` holds each one until the te
 any way; then the kernel removes the namespace with its interfaces and rules. Nothing is visible outside.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

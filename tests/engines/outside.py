@@ -1,7 +1,5 @@
 """Another machine with a mail server: a network namespace, linked to the namespace of the engines."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """Installations with pools, which share one engine."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import closing

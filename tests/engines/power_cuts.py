@@ -3,8 +3,6 @@
 Needs root and loop devices. The server and its replicas run in namespaces of their own, which end with the power.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import shutil

@@ -1,7 +1,5 @@
 """The networks of providers: one router between machines in namespaces. Nothing else can be reached from them."""
 
-from __future__ import annotations
-
 import subprocess
 from itertools import count
 

@@ -3,8 +3,6 @@
 The Python that runs the tests stands in for Astral's build. Its checksum differs, so uv also gets our list of builds.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import platform

@@ -1,7 +1,5 @@
 """A site on real engines, of which `raftyard up` deploys new versions."""
 
-from __future__ import annotations
-
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor, wait
 from http.client import HTTPException

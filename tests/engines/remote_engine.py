@@ -1,7 +1,5 @@
 """Docker on another machine: a second engine in a network namespace with its own address, reached with TLS."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

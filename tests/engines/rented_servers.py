@@ -13,8 +13,6 @@
 | the reader's laptop, the backup account, GitHub's runner | the fourth machine itself |
 """
 
-from __future__ import annotations
-
 import json
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """The cluster on three hosts that tests share: its faults, and the way back to an empty cluster."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

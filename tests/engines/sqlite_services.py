@@ -1,7 +1,5 @@
 """Runs `sqlite_writer.py` as services: as processes, or in an image that is made of this machine's Python."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Faults of hosts, disks and PostgreSQL, for databases with standbys that share three hosts."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager, suppress

@@ -1,7 +1,5 @@
 """A PostgreSQL database with standbys on three hosts, and a client on each that writes through its name."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import time

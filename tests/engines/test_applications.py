@@ -1,7 +1,5 @@
 """Ordinary applications on Docker, set up as the manual says."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

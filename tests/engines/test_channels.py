@@ -1,7 +1,5 @@
 """Commands in replicas and connections to their ports, on every engine."""
 
-from __future__ import annotations
-
 import random
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """What the connector tells the kernel about its networks, and about replicas on other hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

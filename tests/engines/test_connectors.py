@@ -1,7 +1,5 @@
 """The connector of networks that span hosts, on a single engine."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

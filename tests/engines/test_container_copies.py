@@ -1,7 +1,5 @@
 """Volumes are copied between container engines, with all attributes of their files."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -5,8 +5,6 @@ RAFTYARD_CUTS and RAFTYARD_PARTITIONS are the numbers of power cuts and partitio
 number of each other kind. The kinds take turns, and each fault prints a line of figures.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

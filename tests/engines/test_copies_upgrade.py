@@ -3,8 +3,6 @@
 The tests are the chapters of one story. While versions are mixed, a source of each version is cut off.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager

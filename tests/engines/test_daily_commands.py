@@ -1,7 +1,5 @@
 """What the twin sequences cannot show: commands that overlap, and the very moment at which one returns."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import datetime
 from pathlib import Path

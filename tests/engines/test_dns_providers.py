@@ -1,7 +1,5 @@
 """octoDNS as a server installs and runs it, against real BIND and PowerDNS, and a stand-in for Cloudflare's API."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """An engine blocks the traffic of its machine for a limited time. A container stands for another host."""
 
-from __future__ import annotations
-
 import subprocess
 import urllib.request
 

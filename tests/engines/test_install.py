@@ -1,8 +1,6 @@
 """On a bare system, the commands of the README lead to a server that survives a restart. With one more
 command, another machine joins it."""
 
-from __future__ import annotations
-
 import pytest
 from fresh_machine import Machine
 from installed_server import (

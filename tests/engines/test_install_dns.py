@@ -1,7 +1,5 @@
 """An installed server obtains octoDNS when a zone is added, and keeps it through an upgrade."""
 
-from __future__ import annotations
-
 import shutil
 import sys
 from collections.abc import Iterator

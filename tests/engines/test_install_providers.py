@@ -1,7 +1,5 @@
 """A server that was installed with the defaults gains a host at another provider, while it serves its site."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import pytest

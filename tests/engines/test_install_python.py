@@ -1,7 +1,5 @@
 """Which Python the installer chooses for the service."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from collections.abc import Iterator

@@ -1,8 +1,6 @@
 """Empty servers go through docs/one-server.md and docs/tutorial.md, command by command, and then through restarts, an
 upgrade, the removal of Raftyard and two disasters. Each test continues where the previous one has ended."""
 
-from __future__ import annotations
-
 import json
 import re
 import shlex

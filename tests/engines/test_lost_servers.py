@@ -1,8 +1,6 @@
 """Three installed servers with the shop are destroyed. On a new one, the installation and one more command bring it
 back. Each test continues where the previous one has ended."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

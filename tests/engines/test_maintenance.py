@@ -3,8 +3,6 @@
 The tests follow each other on one server.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from contextlib import contextmanager

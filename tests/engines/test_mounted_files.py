@@ -1,7 +1,5 @@
 """What `up` does after the files that a project mounts have been edited."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from pathlib import Path

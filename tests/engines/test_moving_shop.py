@@ -6,8 +6,6 @@ The real one has nginx, Django, Celery, PostgreSQL and Redis, and prints how lon
     bash .ci/long takeovers
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import shutil

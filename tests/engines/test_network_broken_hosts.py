@@ -1,8 +1,6 @@
 """Each part of one host breaks in each way while the real shop has visitors. `bash .ci/long broken-hosts` prints the
 times of detection and recovery. RAFTYARD_FAULTS selects rows, such as `engine gone,disk full`."""
 
-from __future__ import annotations
-
 import os
 import time
 from contextlib import closing

@@ -3,8 +3,6 @@
 RAFTYARD_SEED repeats the faults, not what the machine makes of them; RAFTYARD_CAMPAIGN=full has 200 instead of 20.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from collections.abc import Callable, Sequence

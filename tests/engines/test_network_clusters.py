@@ -1,7 +1,5 @@
 """A cluster with containers and a domain is removed while one of three hosts is down."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

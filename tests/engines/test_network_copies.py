@@ -3,8 +3,6 @@
 The tests are the chapters of one story. `bash .ci/long copies` prints its commands and figures.
 """
 
-from __future__ import annotations
-
 import json
 import re
 import time

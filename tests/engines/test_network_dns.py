@@ -1,7 +1,5 @@
 """Managed DNS records on hosts with a real network, at BIND and PowerDNS at once. With -s, times are printed."""
 
-from __future__ import annotations
-
 import json
 import re
 import signal

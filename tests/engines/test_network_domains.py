@@ -3,8 +3,6 @@
 No host can reach anything else, so a certificate can only come from there.
 """
 
-from __future__ import annotations
-
 import json
 import shutil
 import signal

@@ -1,7 +1,5 @@
 """A scenario takes one of three real hosts off the network, and the host returns although the scenario is killed."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """A stack with copies keeps writing on a nearly full disk, and its host is drained."""
 
-from __future__ import annotations
-
 import json
 import shutil
 import subprocess

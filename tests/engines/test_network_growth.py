@@ -1,7 +1,5 @@
 """A project that was taken over on one server gets a domain, more replicas and two more hosts, while people use it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections import Counter

@@ -1,7 +1,5 @@
 """Clusters on hosts with a real network: the guide, partitions, lost packets, power failures and lost disks."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """Images that were built on one of three hosts, each with its own Docker."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """A database with standbys on three hosts is upgraded from PostgreSQL 15, while clients write to it."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

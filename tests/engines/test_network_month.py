@@ -6,8 +6,6 @@ The real one has nginx, Django, Celery, PostgreSQL and Redis, and takes ten minu
     bash .ci/long month
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import closing, contextmanager, suppress

@@ -1,7 +1,5 @@
 """Clusters in the networks of providers: NAT, private beside public, only IPv6, and a booted snapshot."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

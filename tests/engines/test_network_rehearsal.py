@@ -6,8 +6,6 @@ the comparison is printed:
     bash .ci/long rehearsal
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import os

@@ -1,7 +1,5 @@
 """The releases of `test_releases.py` on three hosts, whose visitors arrive at a domain on each of them in turn."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from pathlib import Path

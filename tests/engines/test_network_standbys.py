@@ -3,8 +3,6 @@
 With `-s`, the long tests print for how long clients could not write.
 """
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Iterator

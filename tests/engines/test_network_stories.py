@@ -1,7 +1,5 @@
 """The scenarios of the package, in real time on five hosts with a real network."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 

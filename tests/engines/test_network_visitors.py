@@ -1,7 +1,5 @@
 """The health URL on three hosts, and the recipe for keepalived in docs/visitors.md. Prints how long visitors wait."""
 
-from __future__ import annotations
-
 import re
 import signal
 import ssl
@@ -38,7 +36,7 @@ class Site:
                 connection.request("GET", path, headers={"Host": DOMAIN})
                 response = connection.getresponse()
                 return response.status, response.read().decode().strip()
-        except (OSError, HTTPException):
+        except OSError, HTTPException:
             return 0, ""
 
     def is_served(self, address: str) -> bool:

@@ -1,7 +1,5 @@
 """Databases move between three hosts, each with its own Docker, while clients write to them."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

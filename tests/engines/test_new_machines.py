@@ -1,7 +1,5 @@
 """After the loss of all hosts, new ones continue with the backups of the cluster and of its volumes."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """All servers of an older release are upgraded at once, while its pools, mirrors and fences keep running."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

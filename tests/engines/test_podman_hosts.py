@@ -1,7 +1,5 @@
 """A cluster whose hosts have different engines: services reach each other by name between Docker and Podman."""
 
-from __future__ import annotations
-
 import copy
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Pools on a small disk, which fills up or loses its power."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -1,7 +1,5 @@
 """Pools on a real engine: conversions, rounds, takeovers, and the other features of volumes."""
 
-from __future__ import annotations
-
 import mmap
 import subprocess
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Three installed hosts of 0.9.0 move from Debian 12's Python to ours. The tests follow each other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

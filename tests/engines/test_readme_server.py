@@ -3,8 +3,6 @@
 test_install.py follows the README on this machine's system, which is quick enough for every change.
 """
 
-from __future__ import annotations
-
 import shlex
 import shutil
 import subprocess

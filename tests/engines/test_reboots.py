@@ -4,8 +4,6 @@ Finally, one is cut off while its server is frozen.
 RAFTYARD_REBOOTS limits the number of servers in each round, which begins with the one that runs the database.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The recipes of docs/recipes.md work as written, on an installed server with the real SOPS, Git and systemd."""
 
-from __future__ import annotations
-
 import json
 import re
 

@@ -1,8 +1,6 @@
 """Good and bad releases with `raftyard up` and a file that says next to nothing about updates, under constant requests.
 `tests/actors/cluster/releases/test_canaries.py` has more of them, in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """What the kernel does with packets to the address of a service, on three hosts without engines or servers."""
 
-from __future__ import annotations
-
 import select
 import socket
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 RAFTYARD_SEED repeats the faults, not what the machine makes of them. RAFTYARD_FAULTS is their number.
 """
 
-from __future__ import annotations
-
 import os
 import statistics
 import subprocess

@@ -1,7 +1,5 @@
 """`raftyard up` takes a project over from the real Docker Compose, and `raftyard down` gives it back."""
 
-from __future__ import annotations
-
 import re
 import signal
 from collections.abc import Iterator

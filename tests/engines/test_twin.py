@@ -5,8 +5,6 @@
     bash .ci/long twin
 """
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

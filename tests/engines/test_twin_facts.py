@@ -5,8 +5,6 @@ The files in `support/twin_keys` have each key of Compose's schema that `support
 bash .ci/long twin
 """
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -3,8 +3,6 @@
 bash .ci/long twin
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -4,8 +4,6 @@ the same, except where `docs/from-docker.md` gives a reason.
     bash .ci/long twin
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor

@@ -6,8 +6,6 @@ RAFTYARD_SEED is the first of the 200 seeds. Three runs share them with:
     .ci/engine-tests .venv/bin/pytest --stage twin tests/engines/test_twin_sequences.py
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

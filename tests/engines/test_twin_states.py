@@ -1,7 +1,5 @@
 """One project in every state, under the real Docker Compose and under Raftyard. `ps` and `logs` must say the same."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from collections import defaultdict

@@ -5,8 +5,6 @@ The previous release is upgraded host by host. The servers of older releases are
 bash .ci/long upgrades
 """
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

@@ -3,8 +3,6 @@
 A difference either changes what one side has to type for the same result, or excuses a fact that differs.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import NamedTuple
 

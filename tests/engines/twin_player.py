@@ -4,8 +4,6 @@ Between steps, each running program stores an order in every place that it can w
 has survived.
 """
 
-from __future__ import annotations
-
 import json
 from concurrent.futures import ThreadPoolExecutor
 from functools import partial

@@ -1,7 +1,5 @@
 """One project that lives the same days under Docker Compose and under Raftyard."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal

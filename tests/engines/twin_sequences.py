@@ -3,8 +3,6 @@
 A sequence only depends on its seed. It consists of episodes, such as a release or a weekend with stopped services.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from copy import deepcopy
 from dataclasses import dataclass

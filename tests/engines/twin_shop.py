@@ -3,8 +3,6 @@
 Its programs show what they were started with. They are shell scripts that start and stop at once.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 import yaml

@@ -3,8 +3,6 @@
 It asks neither Compose nor Raftyard. It reads Docker's API and the containers' files, which is cheaper than `exec`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 from dataclasses import dataclass
@@ -148,7 +146,7 @@ def _visit(port: int) -> str | None:
     try:
         connection.request("GET", "/")
         return connection.getresponse().read().decode().strip()
-    except (OSError, HTTPException):
+    except OSError, HTTPException:
         return None
     finally:
         connection.close()

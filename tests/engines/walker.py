@@ -1,7 +1,5 @@
 """A reader of the README or docs/laptop.md, who has a container engine and a second terminal."""
 
-from __future__ import annotations
-
 import contextlib
 import os
 import re

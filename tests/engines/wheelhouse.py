@@ -1,7 +1,5 @@
 """Wheels of what is installed beside the tests, for machines without a network."""
 
-from __future__ import annotations
-
 import re
 from importlib.metadata import Distribution, distribution
 from pathlib import Path

@@ -56,7 +56,7 @@ def notice(check: Check, seeds: Sequence[int] = ()) -> int | None:
     for count, seed in enumerate((seeds or check.seeds) if isinstance(check, Simulation) else (0,), 1):
         try:
             plays(seed)
-        except (Exception, pytest.fail.Exception):
+        except Exception, pytest.fail.Exception:
             return count
     return None
 

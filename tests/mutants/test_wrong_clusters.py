@@ -1,7 +1,5 @@
 """Every promise can be broken: each checker must notice two wrong clusters, and say how its promise was broken."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A shop and a blog for the pictures in the documentation: the real page, with answers that never change."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from math import sin
 from typing import Any

@@ -1,7 +1,5 @@
 """Twelve hosts with hundreds of volumes and some domains: the real page, with answers that never change."""
 
-from __future__ import annotations
-
 from importlib.metadata import version
 from typing import Any
 

@@ -1,7 +1,5 @@
 """How the tests find things on the dashboard: by the words that people and screen readers get."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Serves REST and the dashboard for the first of several simulated hosts. Time only passes while they are asked."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from threading import RLock

@@ -1,7 +1,5 @@
 """An action does what the page has shown, once: not after somebody else's change, and not twice for a double click."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """A stack with copies on the dashboard."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

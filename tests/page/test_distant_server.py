@@ -1,7 +1,5 @@
 """When the dashboard asks for the health of a distant server. The page's clock is simulated, so nothing is timed."""
 
-from __future__ import annotations
-
 import pytest
 
 pytestmark = pytest.mark.browser

@@ -1,7 +1,5 @@
 """What a stranger meets after `run.py`: the example, the hint that leads through a failure, and a page that fits."""
 
-from __future__ import annotations
-
 import re
 import shlex
 

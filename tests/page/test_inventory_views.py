@@ -1,7 +1,5 @@
 """The views of hosts, data and domains, by mouse and keyboard. Pages are shared, because each is expensive."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

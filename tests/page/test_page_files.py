@@ -1,7 +1,5 @@
 """The files of the dashboard: who gets them, with which headers, and that the installed package has them all."""
 
-from __future__ import annotations
-
 import configparser
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Going back in time shows what was, and undoes only what came later."""
 
-from __future__ import annotations
-
 import pytest
 from expectations import expect
 from looking import headline, leader, node, service

@@ -1,7 +1,5 @@
 """The releases of a stack: their list, its buttons, and their rows in the history."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """The request log and its charts, through a real server and HAProxy: in the dashboard, the command line and Python."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

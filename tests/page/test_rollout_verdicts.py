@@ -1,7 +1,5 @@
 """The command line, `Client`, scenarios and the dashboard report the same result of a deployment."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Callable

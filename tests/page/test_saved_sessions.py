@@ -1,7 +1,5 @@
 """ "Save steps as scenario": the file repeats what was done, names what it leaves out, has no credentials, and runs."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

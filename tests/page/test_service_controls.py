@@ -1,7 +1,5 @@
 """Everyday work on the dashboard, with real processes: stopping, scheduled jobs, logs, the history, and signing out."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

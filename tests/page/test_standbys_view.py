@@ -1,7 +1,5 @@
 """A database with standbys on the dashboard."""
 
-from __future__ import annotations
-
 import pytest
 from expectations import expect
 from served_database import served_database

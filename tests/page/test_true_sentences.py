@@ -1,7 +1,5 @@
 """What the page says of plans, deployments and errors is true."""
 
-from __future__ import annotations
-
 import re
 import sys
 

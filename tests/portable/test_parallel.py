@@ -1,7 +1,5 @@
 """The number of worker processes respects the processors and the memory of the machine, and of a container."""
 
-from __future__ import annotations
-
 import os
 import sys
 from pathlib import Path

@@ -3,8 +3,6 @@
 They do if they are written with words and a space, or if they look into something that is named like a message.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections import defaultdict

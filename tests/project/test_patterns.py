@@ -1,8 +1,6 @@
 """The cost of every regular expression is linear in the length of the text. A match holds the interpreter, so one that
 takes long stops the whole server."""
 
-from __future__ import annotations
-
 import ast
 import os
 import re

@@ -1,7 +1,5 @@
 """Which mounts count as settings, and what has changed in them."""
 
-from __future__ import annotations
-
 import math
 import os
 from pathlib import Path

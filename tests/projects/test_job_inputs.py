@@ -1,7 +1,5 @@
 """Which mounted files `up` compares to decide whether a job runs again."""
 
-from __future__ import annotations
-
 import os
 from datetime import UTC, datetime
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Relative paths of Compose files that the server may not mount become configs or volumes, or are refused at once."""
 
-from __future__ import annotations
-
 import base64
 import shutil
 from collections.abc import Iterator

@@ -4,8 +4,6 @@
 {"ref", "verb", "arguments", "options"}.
 """
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys
@@ -85,7 +83,7 @@ class GroupProcess:
                 order = {"ref": ref, "verb": verb, "arguments": arguments, "options": options}
                 self.process.stdin.write(json.dumps(order) + "\n")
                 self.process.stdin.flush()
-        except (OSError, ValueError):
+        except OSError, ValueError:
             raise ConnectionError(f"{self.me} has ended") from None
         return answer.result(within_s)
 

@@ -1,7 +1,5 @@
 """Servers on loopback, each in a process of its own."""
 
-from __future__ import annotations
-
 import shlex
 from pathlib import Path
 

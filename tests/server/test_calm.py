@@ -3,8 +3,6 @@
 RAFTYARD_CAMPAIGN=full takes ten minutes; the slice takes 20 seconds, in which there could be dozens of elections.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -3,8 +3,6 @@
 RAFTYARD_SEED repeats the times of the faults, not what the machine makes of them; RAFTYARD_CAMPAIGN=full is long.
 """
 
-from __future__ import annotations
-
 import os
 import random
 import signal

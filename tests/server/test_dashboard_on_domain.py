@@ -1,7 +1,5 @@
 """The dashboard and REST on a domain, with the program and HAProxy as processes."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """A domain of a service, from the deployment to the browser, with the program and HAProxy as processes."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import signal

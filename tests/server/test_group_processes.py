@@ -1,7 +1,5 @@
 """A replicated state machine whose members are real processes: any of them answers, and links can be cut."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

@@ -1,8 +1,6 @@
 """A port published on two hosts, only one of which has a replica, and who finds it: real processes on two loopback
 addresses."""
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """One cluster of three processes: `raftyard init`, `raftyard join`, and what happens when one is killed."""
 
-from __future__ import annotations
-
 import re
 import signal
 import socket
@@ -128,7 +126,7 @@ def test_processes_are_upgraded_one_after_the_other_while_clients_go_on(hosts: H
             try:
                 if host.call("PUT", f"/clusters/0/services/{name}", {"replicas": 1}).status in (200, 201):
                     acknowledged.add(name)
-            except (OSError, HTTPException):
+            except OSError, HTTPException:
                 pass  # This host is being upgraded.
             if is_over.wait(0.05):
                 return

@@ -1,7 +1,5 @@
 """Processes stay with the data of their volumes, as containers do: two hosts, each with directories of its own."""
 
-from __future__ import annotations
-
 import json
 import os
 from collections.abc import Iterator

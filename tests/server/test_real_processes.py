@@ -1,7 +1,5 @@
 """The program with real replicas, as processes: who may use it, and what survives it."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import urllib.request

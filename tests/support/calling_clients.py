@@ -5,8 +5,6 @@ that give up make each call once and may never hear how it went; they share a se
 that read it, and what they all heard must have an order.
 """
 
-from __future__ import annotations
-
 import time
 from threading import Event, Lock, Thread
 from typing import Any, Protocol

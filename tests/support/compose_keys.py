@@ -7,8 +7,6 @@ A key is written without positions in lists and without the names that users cho
 `.*` also stands for all keys below it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """Everything that Docker says about the containers, networks and volumes of a project, as one flat mapping."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterator

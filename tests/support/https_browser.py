@@ -1,7 +1,5 @@
 """A client of a website: one connection with HTTPS, which it keeps. Names need no DNS."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from http.client import HTTPResponse

@@ -2,8 +2,6 @@
 Docker's classic image store, of its containerd image store, or of Podman. `engines/test_image_stores.py` compares it
 with the real ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from hashlib import sha256

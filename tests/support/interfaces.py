@@ -4,8 +4,6 @@ A request is a step of a scenario. `deploy` has the text of a Compose file as it
 Each interface returns `done`, `failed`, `late`, `invalid` or `not found`.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """Certificates as other authorities issue them, including those that cannot be served."""
 
-from __future__ import annotations
-
 import ssl
 from datetime import UTC, datetime, timedelta
 from typing import Any

@@ -3,8 +3,6 @@
 Python's matcher has no counter, so this one backtracks in the same order over the tree of Python's own parser.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from functools import cache

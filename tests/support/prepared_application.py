@@ -1,7 +1,5 @@
 """The examples of docs/prepare-your-application.md."""
 
-from __future__ import annotations
-
 import re
 
 from yard_process import ROOT

@@ -1,7 +1,5 @@
 """An example of every kind of problem, made from the facts that lead to it."""
 
-from __future__ import annotations
-
 from raftyard.actors.causes.delays import DataDivided, Filter, NodeAway, NodeCounts, NoOtherHost
 from raftyard.actors.causes.kinds import (
     BrokenCheck,

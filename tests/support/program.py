@@ -1,7 +1,5 @@
 """The real program in a process of its own, for tests that start, kill and question it over HTTP."""
 
-from __future__ import annotations
-
 import json
 import os
 import signal
@@ -123,7 +121,7 @@ def request(
     except urllib.error.HTTPError as error:
         try:
             return error.code, json.load(error)
-        except (OSError, ValueError, HTTPException):
+        except OSError, ValueError, HTTPException:
             return 0, None
-    except (OSError, ValueError, HTTPException):
+    except OSError, ValueError, HTTPException:
         return 0, None

@@ -1,7 +1,5 @@
 """Keeps the quick tests quick. The limits count work, because times differ between machines."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

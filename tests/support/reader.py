@@ -15,8 +15,6 @@ a command and such options. `--option` is one of some command. Whatever is not u
 forgotten.
 """
 
-from __future__ import annotations
-
 import contextlib
 import json
 import os

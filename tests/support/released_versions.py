@@ -1,7 +1,5 @@
 """Runs other versions: released ones from the history of this clone, and imitations of the next one."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

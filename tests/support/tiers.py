@@ -12,8 +12,6 @@
 A marker on a test or parameter can postpone what the file says. Of two stages of a release, the closer one counts.
 """
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

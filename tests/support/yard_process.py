@@ -1,7 +1,5 @@
 """`python run.py` as its users have it: a process of its own, spoken to by curl. For the tests that need the whole."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

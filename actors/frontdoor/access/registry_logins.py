@@ -1,7 +1,5 @@
 """Logins of registries in the log of cluster 0: users list, add and remove them, and this host's engines use them."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...errors import Conflict

@@ -1,7 +1,5 @@
 """Tokens with names and rights: created, replaced and removed in the log of cluster 0, and known to every request."""
 
-from __future__ import annotations
-
 import hashlib
 import hmac
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Finds the node with an address, and selects the name and address of a new one."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Iterable, Mapping
 

@@ -1,7 +1,5 @@
 """The Cluster actor as its parts see it."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Protocol, TypeVar
 

@@ -3,8 +3,6 @@
 REST checks types while it decodes, but a program creates its requests itself, and constructors check nothing.
 """
 
-from __future__ import annotations
-
 from functools import cache
 from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints

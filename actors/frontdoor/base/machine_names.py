@@ -1,7 +1,5 @@
 """Finds a machine by any of its names: its hostname, its address, its ID as a host, or one of its nodes."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from ipaddress import ip_address
 

@@ -1,7 +1,5 @@
 """Removes leftovers: replicas whose cluster no longer exists, for example because an earlier version left them."""
 
-from __future__ import annotations
-
 from ...errors import TimedOut, command_line
 from ...messages.replicas import MAX_END_WAIT_S, EndReplicas
 from ...requests import RemoveLeftovers

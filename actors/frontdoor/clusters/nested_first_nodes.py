@@ -5,8 +5,6 @@ cluster 0 therefore records them, as for further clusters. The ID of a record al
 cluster and its parents, so it is never used again: `0.inner#0.12`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

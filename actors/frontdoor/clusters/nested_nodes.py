@@ -8,8 +8,6 @@ Two sources repeat what they know, so no single message matters:
   agent and its node do.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import asdict

@@ -1,7 +1,5 @@
 """Copies of the whole state, for backups. The leader makes them."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...errors import NotFound, Unavailable

@@ -1,7 +1,5 @@
 """What the pieces of DNS upkeep share: the cluster's hosts and domains, and calls that block."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass

@@ -1,8 +1,6 @@
 """Keeps the records of one zone up to date. Hosts other than the leader's only check that they have access to the
 provider."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Finds out where domains resolve to, and whether the hosts there answer. Runs on the leader's host."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ...dns.addresses import is_loopback

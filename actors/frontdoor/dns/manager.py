@@ -1,7 +1,5 @@
 """Drives the upkeep of DNS on one host. All hosts probe each other, and the leader's host decides."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import TypedDict

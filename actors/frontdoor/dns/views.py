@@ -1,7 +1,5 @@
 """Describes records and hosts for users."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ...dns.addresses import record_type

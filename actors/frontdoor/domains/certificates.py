@@ -1,7 +1,5 @@
 """Certificates in the log of cluster 0: users list, add and remove them, and this host's web server gets their keys."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...errors import InvalidRequest, NotFound, Unavailable

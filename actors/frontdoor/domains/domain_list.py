@@ -1,7 +1,5 @@
 """Lists the domains of a cluster with their certificates, and says whether they answer."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Adds the URLs of their domains to services, and explains why a domain does not answer."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

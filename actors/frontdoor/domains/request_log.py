@@ -4,8 +4,6 @@ Nothing is kept between two pages. Each request says up to which time the log of
 `reading` carries what the last page has to report.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import accumulate
 from operator import itemgetter

@@ -1,7 +1,5 @@
 """Tells this host's web server which domains it should serve, and with which certificates."""
 
-from __future__ import annotations
-
 from ...ingress.domains.messages import ClusterSites, HostLeft, PublisherStarted
 from ...messages import (
     DOMAIN_PUBLISHER,

@@ -1,8 +1,6 @@
 """Adapts a deployment to the owner of the web ports. If another proxy has them, Traefik labels are left to that
 proxy."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

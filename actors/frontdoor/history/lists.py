@@ -1,7 +1,5 @@
 """Lists the history. Without a leader, the nodes of this host answer, because an outage is when people need it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 import msgspec

@@ -4,8 +4,6 @@ The first host creates the table in the log, with the secret of the tokens. A pr
 host for admission, and repeats this until it is in the log. Lost answers therefore do no harm.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Answers whether nodes are drained, from what the leader, DNS and the other clusters of their hosts know."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...errors import UnknownNode

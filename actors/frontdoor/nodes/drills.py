@@ -1,7 +1,5 @@
 """Ends the faults of a drill whose runner has gone, and takes hosts off the network for a limited time."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 from typing import Any

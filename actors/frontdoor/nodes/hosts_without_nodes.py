@@ -1,7 +1,5 @@
 """Finds hosts that were admitted, but have no node. A host adds its first node itself, once it reaches the leader."""
 
-from __future__ import annotations
-
 from ...messages import LeaderView
 from ...problems.kinds import problem
 from ...responses import ProblemView

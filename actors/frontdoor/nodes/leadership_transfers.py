@@ -1,7 +1,5 @@
 """Leadership transfers on request: sent to the leader, and complete when another node claims to lead."""
 
-from __future__ import annotations
-
 from ...errors import Conflict, NoLeader, RaftyardError, TimedOut, command_line
 from ...messages import LeaderClaim
 from ...requests import TransferRequest

@@ -3,8 +3,6 @@
 Cut links are stored in the cluster's Home, not in the log: see docs/decisions/links.md.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Literal
 

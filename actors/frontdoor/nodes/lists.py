@@ -1,7 +1,5 @@
 """All members of a cluster: the voters with their logs, and the status and load of thousands of nodes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...leader.answers.kinds import Page, Value

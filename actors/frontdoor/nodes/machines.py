@@ -1,7 +1,5 @@
 """The machines of a cluster, from what the leader knows of them and what each host has measured."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 from ...leader.answers.machines import MACHINES, KnownMachine

@@ -1,7 +1,5 @@
 """Nodes and hosts do not leave if that would cost a cluster its majority. The leader of each cluster judges that."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from ...errors import Conflict, NoLeader, TimedOut, command_line

@@ -1,7 +1,5 @@
 """Finds the nodes of other clusters that have replicas on a host, which a reboot of that host would stop."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...messages import ORCHESTRATOR, AskClusters, DescribeNode, Message, NodeAnswer, cluster_actor

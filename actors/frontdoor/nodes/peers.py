@@ -3,8 +3,6 @@
 Whether such a host is down, or only the path to it is broken, is for the leader to say.
 """
 
-from __future__ import annotations
-
 from ...causes.stored import split_advice
 from ...messages import LeaderView, Message
 from ...messages.conditions import HOST_CONDITIONS, ProbeResult

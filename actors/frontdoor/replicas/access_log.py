@@ -1,7 +1,5 @@
 """Follows the access log of a site while one of its dependencies is updated."""
 
-from __future__ import annotations
-
 from collections import deque
 from itertools import groupby
 from typing import Any

@@ -1,7 +1,5 @@
 """What the engines of all hosts know of a cluster's replicas: their health, and where they are reached."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import Any

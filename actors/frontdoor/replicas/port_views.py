@@ -1,7 +1,5 @@
 """Adds the published ports to the leader's answers about services, because only hosts know their addresses."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any
 

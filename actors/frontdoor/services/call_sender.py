@@ -5,8 +5,6 @@ next front door repeats it under that identity, so the log recognizes a call tha
 others have followed. Calls therefore have sessions of their own, and only one of these sessions sends at a time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
 

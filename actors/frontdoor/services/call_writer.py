@@ -1,7 +1,5 @@
 """CallWriter: stores and removes the waiting service calls of a front door, which therefore never waits for a disk."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...member.disk import FROZEN_S

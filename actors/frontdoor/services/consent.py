@@ -1,7 +1,5 @@
 """Enforces the rule of `problems/dangers/consent.py` for the rollbacks of all interfaces."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...errors import Conflict

@@ -1,7 +1,5 @@
 """What the author of a deployment should know: refusals, where ports answer, simulated replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Any
 

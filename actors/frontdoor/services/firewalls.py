@@ -1,7 +1,5 @@
 """Asks the hosts about their firewalls before a change gives the proxy a port, and marks the ports that they guard."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """Refuses new services and stacks whose names look like options. Existing ones can still be changed and removed."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...leader.answers.services import SERVICE

@@ -1,7 +1,5 @@
 """Rebalancing on request: gets a plan from the leader and, unless it is a dry run, adds its moves to the log."""
 
-from __future__ import annotations
-
 from typing import Any, cast
 
 import msgspec

@@ -1,7 +1,5 @@
 """Removes services and stacks, and says in the answer what that destroys."""
 
-from __future__ import annotations
-
 from ...leader.answers.stacks import DANGERS
 from ...requests import RemoveService, RemoveStack
 from ...responses import Done

@@ -1,7 +1,5 @@
 """Changes the primary of a database, rebuilds a standby or begins an upgrade, if the members are ready for that."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable
 

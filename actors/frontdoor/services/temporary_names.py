@@ -1,7 +1,5 @@
 """Names the services of one-off commands."""
 
-from __future__ import annotations
-
 from ...system import Context
 
 MAX_SOURCE_LENGTH = 180

@@ -1,7 +1,5 @@
 """Turns the judgement of a new version into the commands that fail, hold or record it."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...errors import command_line

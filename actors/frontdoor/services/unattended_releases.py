@@ -1,7 +1,5 @@
 """Reaches the verdict on the releases for which no client waits, and notices when a failed one has recovered."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import msgspec

@@ -1,7 +1,5 @@
 """Serves requests that wait for a verdict, by repeating their question until the verdict on the change is final."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from msgspec.structs import replace

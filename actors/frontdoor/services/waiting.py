@@ -1,7 +1,5 @@
 """Reports in the event log when services start and stop waiting, whichever node leads."""
 
-from __future__ import annotations
-
 from ...messages import ServicesWait
 from ..base.part import Part, PartContext, handles
 

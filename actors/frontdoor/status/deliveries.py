@@ -1,7 +1,5 @@
 """Hands messages to the Notifier of this host, and remembers which receivers do not answer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...messages import NOTIFIER, Deliver

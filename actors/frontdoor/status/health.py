@@ -1,7 +1,5 @@
 """Answers whether all is well: gathers what the leader, the engines of all hosts, and other clusters report."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Any

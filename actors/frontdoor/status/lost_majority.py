@@ -1,8 +1,6 @@
 """Notifies receivers when cluster 0 loses its leader, and when it has one again. The log cannot record this, so each
 voting host decides for itself, and remembers it until its server stops."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...leader import VOTERS

@@ -1,8 +1,6 @@
 """Collects the metrics that this host has about its cluster. This causes no work for other hosts or for container
 engines."""
 
-from __future__ import annotations
-
 from ...leader import VOTERS
 from ...messages import PORT_PUBLISHER, AskMetrics, node_actor
 from ...requests import DescribeMetrics

@@ -6,8 +6,6 @@ next leader neither repeats nor forgets any. If a host fails after sending a not
 with the same ID.
 """
 
-from __future__ import annotations
-
 from functools import partial
 from typing import Any
 

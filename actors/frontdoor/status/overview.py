@@ -1,7 +1,5 @@
 """Describes the cluster as a whole, and single nodes as they see themselves."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...errors import TimedOut, Unavailable

@@ -1,7 +1,5 @@
 """Knows which nodes cannot use their storage. They cannot tell the leader, so the front doors tell each other."""
 
-from __future__ import annotations
-
 from ...messages import Message, NodeFailed, StorageFailing, node_actor
 from ...problems.storage import StorageFailure
 from ..base.part import Part, PartContext, handles

@@ -1,7 +1,5 @@
 """Nodes and hosts do not leave with the newest data of a volume, or with the last standby, unless a user agrees."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from ...errors import Conflict

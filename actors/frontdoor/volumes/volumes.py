@@ -1,7 +1,5 @@
 """The volumes of a cluster: where their data is, what copies exist, and which one replicas use."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from msgspec.structs import replace

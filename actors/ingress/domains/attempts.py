@@ -4,8 +4,6 @@ The numbers keep within the limits of Let's Encrypt (https://letsencrypt.org/doc
 domain and hour, 1,152 failures in a row of which one is forgiven each day, and 300 orders in three hours.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from pathlib import Path
 
@@ -55,7 +53,7 @@ class Attempts:
         self._file = file
         try:
             stored = msgspec.json.decode(file.read_bytes(), type=_Stored)
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             stored = None
         self._stored = stored if stored and stored.authority == authority else _Stored(authority=authority)
         self._tried: set[str] = set()

@@ -3,8 +3,6 @@
 All texts are PEM: a certificate with its chain, followed by its private key.
 """
 
-from __future__ import annotations
-
 import re
 from datetime import UTC, datetime, timedelta
 from hashlib import sha256

@@ -5,8 +5,6 @@ servers of all hosts forward this path to it. A CDN may redirect that request to
 certificate from the cluster's own authority.
 """
 
-from __future__ import annotations
-
 import shutil
 import socket
 from collections.abc import Collection, Sequence

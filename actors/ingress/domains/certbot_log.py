@@ -4,8 +4,6 @@ Certbot 2.1, which Debian 12 has, cannot raise such errors on Python 3.11, and o
 (certbot#9539). No version prints the header `Retry-After`. All of them log each response.
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from email.utils import parsedate_to_datetime

@@ -7,8 +7,6 @@ DATA/.domains/certbot/
   output, logs/        its messages
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -17,8 +17,6 @@ DATA/.domains/       only its owner can read it
   log                its messages
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -4,8 +4,6 @@ with settings, so that these settings do not slow down other routes.
 Names, paths, addresses and hashes were validated when their spec was read. Other text of users is written in hex.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 from pathlib import Path

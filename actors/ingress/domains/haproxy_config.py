@@ -1,8 +1,6 @@
 """The configuration of HAProxy, which only changes with the settings of the server and of domains. Addresses, plain
 routes and certificates change while HAProxy runs, and are in files of their own for its next start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from hashlib import sha256
 

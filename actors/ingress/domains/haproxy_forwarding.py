@@ -16,8 +16,6 @@ gRPC calls avoid the relay, because HTTP/1 cannot express a call that ends with 
 connection, whose hang-up HAProxy 3.0 answers with 502. Version 2.6 refuses the stream, so some clients repeat the call.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 

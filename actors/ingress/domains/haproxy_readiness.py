@@ -1,7 +1,5 @@
 """The health URL in HAProxy: its part of the configuration, and the map with its answer, such as `now ready|40123`."""
 
-from __future__ import annotations
-
 from .readiness import BROKEN, READY_PATH, SERVING, Readiness
 
 READINESS, KEY = "readiness", "now"

@@ -8,8 +8,6 @@ admin.test/      |0|site-1f…|127.0.0.1|8081    one with a backend of its own. 
 The sixth field, if there is one, is the owner of the route.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from hashlib import sha256
 

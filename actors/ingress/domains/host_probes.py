@@ -1,7 +1,5 @@
 """Probes the health URLs and proxies of hosts. All functions block."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor

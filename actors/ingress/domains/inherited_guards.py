@@ -3,8 +3,6 @@
 With a password on `shop.test/admin`, both `www.shop.test/admin` and a stripped `shop.test/api/admin` ask for it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from msgspec.structs import replace

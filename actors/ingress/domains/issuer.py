@@ -1,7 +1,5 @@
 """Obtains the certificates that domains lack. One host does this for all."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import NamedTuple, Protocol
 

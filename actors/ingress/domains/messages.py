@@ -1,7 +1,5 @@
 """The messages that the DomainPublisher receives and sends."""
 
-from __future__ import annotations
-
 from ...messages import Message
 from ...state.specs.domains import PortClaim, Site
 from ...state.values.certificates import CertificateRecord

@@ -7,8 +7,6 @@
 It has its own thread, because both are other processes that may take time to answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path

@@ -3,8 +3,6 @@
 A host that can still serve some visitors only turns them away if it knows another host that can take them.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 READY_PATH = "/.well-known/raftyard/ready"

@@ -1,7 +1,5 @@
 """Collects the facts for the health URL, and leaves the answer with the web server, which outlives this program."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Selects the certificate of each domain on this host."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ...problems.domains import RefusedCertificate

@@ -1,7 +1,5 @@
 """Which routes could be a way around a guard, because a replica may understand a request differently than HAProxy."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """Reads a certificate that somebody else has issued, and makes sure that it can be served."""
 
-from __future__ import annotations
-
 import os
 import re
 import ssl
@@ -95,7 +93,7 @@ def _blocks(text: str, kind: str) -> list[bytes]:
 def _certificates_in(text: str) -> list[x509.Certificate]:
     try:
         found = [x509.load_der_x509_certificate(block) for block in dict.fromkeys(_blocks(text, "CERTIFICATE"))]
-    except (ValueError, x509.InvalidVersion):
+    except ValueError, x509.InvalidVersion:
         found = []
     if not found:
         hint = "send it with its chain as PEM, which begins with -----BEGIN CERTIFICATE-----"
@@ -110,7 +108,7 @@ def _key_in(text: str) -> PrivateKeyTypes:
         raise WrongCertificate("key", "the key has a passphrase", "remove it with `openssl pkey -in FILE`")
     try:
         return load_der_private_key(_blocks(text, "PRIVATE KEY")[0], None)
-    except (IndexError, ValueError, TypeError, UnsupportedAlgorithm):
+    except IndexError, ValueError, TypeError, UnsupportedAlgorithm:
         raise WrongCertificate("key", "this is not a private key", "send it as PEM, without a passphrase") from None
 
 

@@ -4,8 +4,6 @@ If the proxy is a service, the log shows its claim, which ends soon after the po
 program is only ever seen as a listener, so its claim lasts until an administrator ends it.
 """
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

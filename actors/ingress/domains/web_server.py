@@ -4,8 +4,6 @@ It accepts HTTP and HTTPS, and forwards requests to published ports, behind whic
 Changes of replicas therefore do not concern it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Protocol
 

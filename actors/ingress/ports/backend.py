@@ -1,7 +1,5 @@
 """Where a replica is reached."""
 
-from __future__ import annotations
-
 from ...messages import Message
 
 

@@ -4,8 +4,6 @@ The leader's host names these services whenever it asks for their answers. It st
 or loses its leader, so the turns end by themselves.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -5,8 +5,6 @@ first. If one of them had to take another one, the number that most hosts use wi
 because a number that a host had to choose as a substitute is higher.
 """
 
-from __future__ import annotations
-
 import zlib
 from collections import Counter
 from collections.abc import Iterable

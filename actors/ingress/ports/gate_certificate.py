@@ -1,7 +1,5 @@
 """The certificate with which a host's proxy proves its identity to the proxies of other hosts."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 

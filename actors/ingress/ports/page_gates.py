@@ -3,8 +3,6 @@
 `rollouts/page_gate.py` has the rules. Each request has its own thread, so a silent site delays no other.
 """
 
-from __future__ import annotations
-
 import math
 from concurrent.futures import Future
 

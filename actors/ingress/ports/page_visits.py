@@ -5,8 +5,6 @@ fails, it is asked less and less often. The requests bypass the proxy, so they c
 `rollouts/pages.py` judges the responses.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from concurrent.futures import Future
 

@@ -3,8 +3,6 @@
 `problems/networking/failing_replicas.py` compares the replicas of all hosts.
 """
 
-from __future__ import annotations
-
 from collections import Counter, deque
 from collections.abc import Iterable
 

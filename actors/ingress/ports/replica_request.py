@@ -1,7 +1,5 @@
 """Sends one HTTP request straight to a replica, for health checks and for the pages of a release."""
 
-from __future__ import annotations
-
 import http.client
 from collections.abc import Iterator, Mapping
 from contextlib import closing, contextmanager

@@ -1,8 +1,6 @@
 """Records the responses that visitors received on this host, by port and version, for
 `rollouts/request_failures.py`."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict, deque
 from collections.abc import Iterable, Iterator, Mapping, Sequence

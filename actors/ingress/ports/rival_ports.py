@@ -1,8 +1,6 @@
 """Forwards the visitors of a service's domains to the containers of Docker Compose, while Compose still runs the
 service."""
 
-from __future__ import annotations
-
 from ...runtimes.interface import ComposeRival, DesiredReplica
 from ...state.specs.domains import DEFAULT_PORT, address_of
 from ...state.specs.service import HostPort

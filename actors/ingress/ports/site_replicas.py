@@ -1,7 +1,5 @@
 """What an Engine and the PortPublisher tell each other about the replicas whose pages are requested."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import Future
 

@@ -4,8 +4,6 @@ An installed server gets the address from its unit, before it starts. Otherwise,
 container engine that runs as root on this machine provides it. `programs/proxy/strangers.py` says what it is for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Withholds clients from one of two services that publish the same port, while one replaces the other."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from msgspec.structs import replace

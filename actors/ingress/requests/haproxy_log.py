@@ -1,7 +1,5 @@
 """The request log in HAProxy's configuration, and the process that stores its lines."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

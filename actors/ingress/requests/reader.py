@@ -1,7 +1,5 @@
 """RequestReader: answers questions about the request log. It has its own thread, so that a search delays no route."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

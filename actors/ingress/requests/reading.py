@@ -1,8 +1,6 @@
 """Reads the files of the request log, a block at a time. Times rise from line to line, so a page is found by bisection,
 and nothing has to be remembered between two pages."""
 
-from __future__ import annotations
-
 import os
 import re
 from bisect import bisect_left

@@ -1,7 +1,5 @@
 """The leader's answers about tokens and logins of registries, which contain secrets, and about what stacks hold."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -1,7 +1,5 @@
 """The leader's answers about the cluster as a whole."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ... import responses

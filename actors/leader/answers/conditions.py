@@ -1,7 +1,5 @@
 """What the leader knows about the parts of hosts that do not work."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 
 from ...messages import EngineOutage

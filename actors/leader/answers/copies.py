@@ -1,7 +1,5 @@
 """What the leader adds to its answers about stacks with copies."""
 
-from __future__ import annotations
-
 from ...copies.condition import PoolCondition, assess_pool
 from ...copies.handovers import why_drain_waits
 from ...problems.copies import conversion_problem

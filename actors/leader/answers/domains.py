@@ -1,7 +1,5 @@
 """The leader's answers about domains. Certificates and DNS zones contain secrets."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,7 +1,5 @@
 """The leader's facts about drained nodes, from which the front door decides whether their machines can be rebooted."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 

@@ -1,7 +1,5 @@
 """The leader's part of the answer to "is all well?": what it knows from the state of the cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 from math import ceil
 from typing import Any

@@ -1,7 +1,5 @@
 """The history of the cluster, and the problems whose end it does not contain yet."""
 
-from __future__ import annotations
-
 from itertools import chain
 
 import msgspec

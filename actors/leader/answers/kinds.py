@@ -1,7 +1,5 @@
 """The kinds of questions that a leader answers, each with the type of its answer."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from typing import Any, Generic, NamedTuple, TypedDict, TypeVar
 

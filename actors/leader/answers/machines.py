@@ -1,7 +1,5 @@
 """The leader's answer about machines: what runs on each, and what its loss would stop."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from functools import partial

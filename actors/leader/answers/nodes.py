@@ -1,7 +1,5 @@
 """The leader's answers about nodes."""
 
-from __future__ import annotations
-
 from ... import responses
 from ...messages import Question
 from ...state.tables import gpus

@@ -1,7 +1,5 @@
 """What notifications must not contain, and receivers that cannot be reached."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 import msgspec

@@ -1,7 +1,5 @@
 """Says what is recorded of the verdict on a stack's newest release (`state/releases/verdicts.py`)."""
 
-from __future__ import annotations
-
 from ...messages import Question
 from ...rollouts.facts import RolloutFacts
 from ...state.releases.listing import state_release_outcome

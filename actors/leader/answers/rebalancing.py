@@ -1,7 +1,5 @@
 """The answers about rebalances, ready for JSON."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, Any, cast
 
 import msgspec

@@ -1,7 +1,5 @@
 """Describes the backups before releases, and the commands that restore them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from ...errors import command_line

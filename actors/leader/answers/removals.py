@@ -1,7 +1,5 @@
 """The leader's answers about removals: whether one is done, and which services wait for a release first."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NotRequired, TypedDict
 

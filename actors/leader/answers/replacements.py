@@ -1,7 +1,5 @@
 """Shows how a service is replaced, and which data it has."""
 
-from __future__ import annotations
-
 from ...responses import DataView, ReplacementView
 from ...state.specs.replacements import Replacement
 from ...state.specs.service_data import describe_data

@@ -4,8 +4,6 @@ This decides their states, as far as the log knows them. `problems/replica_statu
 puts the result into words.
 """
 
-from __future__ import annotations
-
 from functools import cached_property
 
 import msgspec

@@ -1,7 +1,5 @@
 """The leader's answers about stacks."""
 
-from __future__ import annotations
-
 from typing import cast
 
 import msgspec

@@ -1,7 +1,5 @@
 """What the leader adds to its answers about databases with standbys."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Lists the new versions that are judged by their responses (`rollouts/trials.py`)."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Collection, Iterator
 from functools import cache

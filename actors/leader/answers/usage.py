@@ -1,7 +1,5 @@
 """The parts of an answer about a service that describe its usage, and decisions based on usage or time."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, cast
 
 from ...responses import AutoscaleView, CronView, ServiceDetail

@@ -1,7 +1,5 @@
 """The leader's answers about volumes and their backups."""
 
-from __future__ import annotations
-
 from ... import responses
 from ...messages import Question
 from ...standbys.view import Condition

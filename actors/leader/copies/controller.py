@@ -1,7 +1,5 @@
 """Gives the hosts of pools their orders, collects their reports, and proposes what `copies/decisions.py` decides."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import Literal
 

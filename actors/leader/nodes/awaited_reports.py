@@ -4,8 +4,6 @@ Nodes answer within milliseconds of each other. If the first answer began a roun
 its commit, and then need another one.
 """
 
-from __future__ import annotations
-
 from ...system import Timer
 from ...units import NS_PER_MS
 from ..leading_node import LeadingNode

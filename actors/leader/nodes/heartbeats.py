@@ -1,7 +1,5 @@
 """Finds out which nodes answer. Raft contacts its members by itself, and this controller contacts the workers."""
 
-from __future__ import annotations
-
 from ...messages import (
     Beat,
     BeatReply,

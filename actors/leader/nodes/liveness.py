@@ -3,8 +3,6 @@
 Nodes are numbers, and their data is in columns, so a tick evaluates thousands of them in microseconds.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import numpy as np

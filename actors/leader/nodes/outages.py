@@ -1,7 +1,5 @@
 """Tracks engines that do not respond, as reported by their nodes, and how long their replicas have been silent."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 from ...messages import EngineOutage, Report

@@ -1,7 +1,5 @@
 """Judges requests to remove nodes, before anything is in the log: the cluster has to keep a running majority."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from typing import TypedDict
 

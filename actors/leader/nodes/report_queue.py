@@ -1,7 +1,5 @@
 """Adds what nodes report about their tasks to the log, and acknowledges it."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -10,8 +10,6 @@ A node that cannot change its replicas is broken. The replicas that still answer
 grace period, the node is down as well.
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 from ...state.values.records import NodeHealth

@@ -1,7 +1,5 @@
 """Replaces single replicas that a broken host cannot start, or cannot restart."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Carries out the changes of Raft's membership that `membership.py` decides on."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from functools import partial
 

@@ -4,8 +4,6 @@ Only the command is replicated. A new leader measures again, and treats the curr
 recommendation, so a change of leader scales nothing down.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from typing import Any
 

@@ -4,8 +4,6 @@ The log contains the times that have been handled, so a leader with a different 
 late.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -4,8 +4,6 @@ As in Debian's cron, a time that a clock change skips comes right after the chan
 once. A schedule whose minute or hour starts with `*` follows the time that actually passes.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from cronsim import CronSim, CronSimError

@@ -1,7 +1,5 @@
 """Moves the services that have left their stack towards their removal (`state/releases/departure_choice.py`)."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...scheduling.reconcile import plan_repair

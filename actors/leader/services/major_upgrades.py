@@ -1,7 +1,5 @@
 """Takes the major upgrades of databases from one phase to the next, or ends them with a reason."""
 
-from __future__ import annotations
-
 from shlex import quote
 
 from ...standbys.sentences import causes

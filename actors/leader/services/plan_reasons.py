@@ -1,7 +1,5 @@
 """Describes what a plan does to a service, and why. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...problems.words import counted, some

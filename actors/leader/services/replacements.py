@@ -1,7 +1,5 @@
 """Records how changed services are replaced, before any plan concerns them."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...scheduling.due_replacements import has_undecided, plan_replacements

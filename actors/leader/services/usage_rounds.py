@@ -6,8 +6,6 @@ replicas have started in the meantime, the next round follows soon, as it does i
 Without measured services, no node is asked.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds data that a user expects in the backups of a volume, but that is missing from them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...problems.kinds import problem

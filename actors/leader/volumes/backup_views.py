@@ -1,7 +1,5 @@
 """Answers questions about the backups of volumes, and finds what is wrong with them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from ...problems.kinds import problem

@@ -5,8 +5,6 @@ leader for a place in the queue, and keeps asking while it works. Only the first
 no others create a repository.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 from ...state.machine import ClusterState

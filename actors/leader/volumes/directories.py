@@ -1,8 +1,6 @@
 """Asks all engines about the contents of directories whose location is not in the log yet
 (`state/volumes/directories.py`)."""
 
-from __future__ import annotations
-
 from ...messages import Report, VolumeJob
 from ...state.machine import ClusterState
 from ...state.values.commands import Command, RecordDirectory

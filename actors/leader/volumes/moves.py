@@ -4,8 +4,6 @@ The log says what to do next (`state/tables/volume_moves.py`), and engines repor
 continues from both.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...messages import Report, VolumeJob, VolumeJobStatus

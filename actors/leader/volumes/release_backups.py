@@ -3,8 +3,6 @@
 The release begins once every endangered volume has its backup. It fails as soon as one of them has failed or is stuck.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import NamedTuple
 

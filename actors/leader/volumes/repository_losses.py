@@ -4,8 +4,6 @@ Each backup says whether its repository had damaged snapshots when it began (`ru
 one therefore speaks for everything that is stored there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

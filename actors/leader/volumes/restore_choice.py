@@ -1,7 +1,5 @@
 """Chooses the backup that is restored if nobody names one. The log only records the result."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """Answers questions about volumes from the state."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 from typing import Literal
 

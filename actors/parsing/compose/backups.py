@@ -1,7 +1,5 @@
 """The settings `backup` and `on_loss` of volumes and directories, which become part of a service that mounts them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

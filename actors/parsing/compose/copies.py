@@ -1,7 +1,5 @@
 """Reads `x-raftyard: {copies: 2}` at the top level of a Compose file, and finds that key in wrong places."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ..errors import InvalidCall, unknown

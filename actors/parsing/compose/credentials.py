@@ -1,7 +1,5 @@
 """Hides the credentials in the text of a Compose file, so that anybody may read it and it can still be deployed."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections.abc import Iterable, Mapping

@@ -4,8 +4,6 @@ These are the keys under `deploy`, and those on the service with the same meanin
 `mem_limit`, `memswap_limit`, `mem_reservation`, `pids_limit` and `gpus`.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..errors import InvalidCall

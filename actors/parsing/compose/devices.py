@@ -4,8 +4,6 @@ A number of GPUs is reserved, so that the cluster decides which ones a replica g
 `gpus: all`, are passed on to the engine, as Compose does.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

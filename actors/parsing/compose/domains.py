@@ -1,7 +1,5 @@
 """The domains of a stack, including the domains in the labels with which Compose files configure Traefik."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import Any

@@ -3,8 +3,6 @@
 It omits the settings that Raftyard itself has added to the specs, because a deployment preserves those anyway.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Gives the `environment` of services the values that it has under Docker Compose."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

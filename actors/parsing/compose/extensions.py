@@ -1,8 +1,6 @@
 """Finds extensions that were meant as `x-raftyard`. Compose ignores all keys with `x-`, so nothing else would notice
 them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 
 from ...errors import nearest_word

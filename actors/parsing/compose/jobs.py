@@ -1,7 +1,5 @@
 """The top-level `jobs` of a Compose document, which a deployment never starts."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

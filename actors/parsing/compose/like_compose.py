@@ -1,7 +1,5 @@
 """Reads whether a document asks for containers and networks like Docker Compose's, and what its client adds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Annotated
 

@@ -1,7 +1,5 @@
 """Applies the limits that networks set for ports (`state/specs/network_limits.py`), so that the proxy obeys them."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...state.specs.domains import DEFAULT_PORT, list_own_ports

@@ -1,7 +1,5 @@
 """Reads `logging`: the log driver of a service, and its options."""
 
-from __future__ import annotations
-
 from .notes import Draft, Notes
 from .values import mib, pairs, text, whole
 

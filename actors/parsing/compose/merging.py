@@ -4,8 +4,6 @@ Mappings are merged, lists are appended, and other values are replaced. `_RULES`
 replace earlier ones, and are refused when the result is read.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Callable, Hashable, Sequence
 from functools import partial

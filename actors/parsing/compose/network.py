@@ -1,7 +1,5 @@
 """The network settings of a Compose service: ports, networks, links, and names of hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import TYPE_CHECKING, Any
 

@@ -1,8 +1,6 @@
 """Reads the parts of a file whose meaning depends on its stack: `docker_networks`, the bridge, pairs of ports, Traefik
 labels, and networks that limit ports. `state/specs/port_publishers.py` then decides who publishes each port."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

@@ -4,8 +4,6 @@
 It knows the key from which each field came, so that errors contain the position in the document.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

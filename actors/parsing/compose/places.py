@@ -1,7 +1,5 @@
 """Finds keys of a Compose file that are valid, but in the wrong place. Usually their indentation is wrong."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ A step is read like any other service, so permissions and the limits of tokens a
 it inherits every key that describes the container, and its own keys are merged like the keys of an override file.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any, NamedTuple
 

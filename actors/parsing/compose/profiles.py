@@ -1,7 +1,5 @@
 """Decides which services of a Compose document are deployed."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 from typing import Any
 

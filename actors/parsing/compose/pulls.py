@@ -1,7 +1,5 @@
 """When the image of a Compose service is pulled: `pull_policy` and `pull_refresh_after`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """The relations between the services of a Compose document: dependencies, links, shared volumes and networks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

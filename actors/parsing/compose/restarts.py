@@ -4,8 +4,6 @@ Compose restarts none of them. That is right for a service that only prepares so
 stay down until somebody notices.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

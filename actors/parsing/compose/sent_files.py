@@ -1,7 +1,5 @@
 """Reads Compose files that arrive without their folder and environment. Errors name the line."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING, Any, NamedTuple

@@ -1,7 +1,5 @@
 """Converts text to the numbers and booleans that fields of a spec need, because variables only yield text."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from functools import cache

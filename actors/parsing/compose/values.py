@@ -3,8 +3,6 @@
 Each function receives a value and its path in the document, and raises InvalidCall for invalid values.
 """
 
-from __future__ import annotations
-
 import math
 import re
 import shlex

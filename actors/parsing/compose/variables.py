@@ -1,7 +1,5 @@
 """Replaces the variables in the values of a Compose file, as Compose does."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

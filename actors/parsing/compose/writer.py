@@ -4,8 +4,6 @@ Common settings get their Compose keys. The result is then read again, and whate
 is written as a field of the spec, below `x-raftyard`. So deploying the file changes nothing, whatever a spec contains.
 """
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 from copy import deepcopy

@@ -1,7 +1,5 @@
 """Writes the volumes, networks, secrets and configs of services with Compose's keys, for `writer.py`."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping

@@ -1,8 +1,6 @@
 """Combines the Traefik routers of one service into its domains. No router may serve requests that another one
 guards."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 

@@ -1,7 +1,5 @@
 """What the middlewares of a router mean for its domains."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import Any, NamedTuple
 

@@ -1,8 +1,6 @@
 """Recognizes the usual forms of `redirectregex`. The expression is never run, because it could take arbitrarily
 long."""
 
-from __future__ import annotations
-
 import re
 
 from ..domains import can_be_served, is_redirect

@@ -4,8 +4,6 @@ As in Traefik, a router can use middlewares and Traefik services that are define
 services.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """The rule of a router, such as Host(`a.example.com`) && PathPrefix(`/api`), as the places that it matches."""
 
-from __future__ import annotations
-
 import re
 from typing import NamedTuple
 
@@ -43,7 +41,7 @@ def places_of(rule: str) -> tuple[Place, ...] | None:
     tokens = _TOKEN.findall(rule)[::-1]
     try:
         places = _any_of(tokens, 0)
-    except (_Unknown, IndexError):
+    except _Unknown, IndexError:
         return None
     is_known = not tokens and all(can_be_served(place.name, place.path.rstrip("/")) for place in places)
     return tuple(dict.fromkeys(places)) if is_known else None

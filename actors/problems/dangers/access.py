@@ -1,7 +1,5 @@
 """Compares who can reach the services: their domains, the guards of these, their ports and their networks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from functools import cached_property
 

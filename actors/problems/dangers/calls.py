@@ -1,7 +1,5 @@
 """Lists the dangers of service calls, which can scale existing services."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

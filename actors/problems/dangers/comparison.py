@@ -1,7 +1,5 @@
 """Compares the services before and after a change, and lists what it would destroy or expose."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...responses import Danger

@@ -11,8 +11,6 @@
 Automatic rollbacks are not affected: `scheduling/replacement.py` only allows them where they are safe, or asked for.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...errors import InvalidRequest

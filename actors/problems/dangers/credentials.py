@@ -1,7 +1,5 @@
 """Compares the credentials of a service. Dangers name the places of credentials, and never their values."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 from operator import attrgetter

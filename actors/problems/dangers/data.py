@@ -1,7 +1,5 @@
 """Compares where a service has its data: what is left behind, replaced or deleted, and what loses its protection."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ...responses import Danger

@@ -1,7 +1,5 @@
 """Which versions a service has had, and which of them have started, so that they may have written to its data."""
 
-from __future__ import annotations
-
 from ...state.machine import ClusterState
 from ...state.releases.departure_choice import seems_to_listen
 from ...state.releases.reading import Timeline

@@ -1,7 +1,5 @@
 """Finds programs that may not fit the data that they get: an older image, and a removed job that runs again."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Sequence
 

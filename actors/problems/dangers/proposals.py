@@ -1,7 +1,5 @@
 """Describes deployments, changes of a service, rollbacks and removals in the same way, so that they can be compared."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """The two sides of a comparison: the services as they are, and as a proposal would leave them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import cached_property
 from typing import NamedTuple

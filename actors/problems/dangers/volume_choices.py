@@ -1,7 +1,5 @@
 """Lists what is lost if the user chooses another copy of a volume."""
 
-from __future__ import annotations
-
 from ...responses import Danger, VolumeSummary
 from ...state.specs.directories import is_directory
 from ..words import some, span

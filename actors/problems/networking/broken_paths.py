@@ -1,8 +1,6 @@
 """Reports the paths that used to succeed and now only get server errors, as `programs/proxy/broken_paths.py` finds
 them. Paths can contain secrets, so none is named."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import TypedDict
 

@@ -4,8 +4,6 @@ A path that fails everywhere is a fault of the program or of its database, which
 same holds if only the replicas of another version answer.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import TypedDict
 

@@ -4,8 +4,6 @@ A port that Docker publishes passes the chain DOCKER-USER. A port of the proxy p
 rules. The command line uses this, too, so it imports nothing of the state.
 """
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

@@ -1,8 +1,6 @@
 """Finds the settings that a Compose file would need to get the same ports, domains and kind of network on a new
 server."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

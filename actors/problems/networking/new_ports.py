@@ -3,8 +3,6 @@
 Only one of two firewalls can apply to a port: DOCKER-USER if Docker publishes it, and INPUT if the proxy does.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import NamedTuple
 

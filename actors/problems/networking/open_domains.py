@@ -1,8 +1,6 @@
 """Finds domains that are open to everybody, although labels for Traefik ask for a guard. Earlier versions read the
 rule of a router and ignored its middlewares."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from functools import lru_cache
 

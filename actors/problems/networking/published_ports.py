@@ -1,7 +1,5 @@
 """Shows the published ports of a service, each with its real address and its publisher."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...state.specs.domains import list_own_ports

@@ -1,7 +1,5 @@
 """Finds the private address ranges in the settings of a service, which it probably trusts."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Names the services that Docker's networks keep on one of several hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...responses import ProblemView

@@ -1,7 +1,5 @@
 """Lists the dangers of a change that lets more visitors reach a service, or makes it trust them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cached_property
 from ipaddress import IPv4Network

@@ -1,7 +1,5 @@
 """Recognises a run of a cron service that hangs. Without a time limit, it would block all later runs unnoticed."""
 
-from __future__ import annotations
-
 from ...responses import ProblemView
 from ...state.values.records import CronStatus
 from ..kinds import problem

@@ -1,8 +1,6 @@
 """Reports the services that wait for another one (`state/admission/gate.py`). The problem of a failed job does not
 say what visitors see, and a stopped one has no problem at all."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from shlex import quote
 

@@ -1,7 +1,5 @@
 """Names the services that have run out of memory lately. Once they run again, nothing else would show it."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 
 from ...causes.memory import OutOfMemory, read_kill

@@ -1,7 +1,5 @@
 """Lists the problems of all services, including problems that several services share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from ...causes.kinds import NotAllowed

@@ -3,8 +3,6 @@
 At most one problem is reported for each service: the first that applies, because it explains the others.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from shlex import quote
 

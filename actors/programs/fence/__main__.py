@@ -3,8 +3,6 @@
 A message is JSON: `leases`, the time `at_ms`, and the `program` that the server would start. Fields are only added.
 """
 
-from __future__ import annotations
-
 import encodings.idna  # noqa: F401 (connections would import it later, when an upgrade may have removed it)
 import fcntl
 import json

@@ -1,7 +1,5 @@
 """Stops the containers of services through the socket of Docker."""
 
-from __future__ import annotations
-
 import json
 import os
 import socket

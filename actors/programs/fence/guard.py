@@ -5,8 +5,6 @@ lease here, whatever the state of its server. Our own server begins to count ane
 restarting. This program does not reset its count when that happens.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

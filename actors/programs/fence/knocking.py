@@ -1,7 +1,5 @@
 """Distinguishes a machine whose server does not work from a machine that cannot be reached."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 from typing import Literal

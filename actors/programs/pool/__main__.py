@@ -1,7 +1,5 @@
 """Mounts all pools, and answers requests. The arguments are the directories of pools and volumes, and a socket."""
 
-from __future__ import annotations
-
 import logging
 import socket
 import sys

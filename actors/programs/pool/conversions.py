@@ -5,8 +5,6 @@ move: the ordinary volume loses or gains its `_data`. After a power cut, that di
 the valid data. Without `_data`, no container can start with the ordinary volume.
 """
 
-from __future__ import annotations
-
 import json
 import tempfile
 from collections.abc import Callable

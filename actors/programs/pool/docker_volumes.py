@@ -1,7 +1,5 @@
 """Protects Docker's own files of the volumes in pools from power cuts."""
 
-from __future__ import annotations
-
 import json
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The pools of one installation: finds, creates and deletes them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from threading import RLock
 

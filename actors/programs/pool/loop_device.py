@@ -3,8 +3,6 @@
 `losetup` would not find new devices, because a container has its own /dev, and could not hand a lock to the kernel.
 """
 
-from __future__ import annotations
-
 import errno
 import fcntl
 import os

@@ -1,7 +1,5 @@
 """A mounted pool, with a thread that watches its space."""
 
-from __future__ import annotations
-
 import json
 import logging
 import os

@@ -1,8 +1,6 @@
 """Answers a request: a line of JSON with the name of a method, a pool and arguments. The answer consists of the frames
 of `mirror/frames.py`, of which `.` contains the result as JSON."""
 
-from __future__ import annotations
-
 import json
 import select
 import socket
@@ -112,7 +110,7 @@ class Request:
             pool.conversions.copy_in(source, labels, self._is_wanted)
             try:
                 self._confirm()
-            except (OSError, Refused):
+            except OSError, Refused:
                 pool.conversions.discard_copy()
                 raise
             with pool.changing:

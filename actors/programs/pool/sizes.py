@@ -1,7 +1,5 @@
 """Decides how large a pool should be. All sizes are in MiB."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 MIN_POOL_MIB = 256

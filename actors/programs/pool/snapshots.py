@@ -1,7 +1,5 @@
 """Takes, sends and receives the snapshots of a pool. Only complete ones are ever in `snapshots/`."""
 
-from __future__ import annotations
-
 import fcntl
 import struct
 import tempfile

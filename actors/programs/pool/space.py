@@ -3,8 +3,6 @@
 The whole file is allocated, because holes on a full disk would cause persistent I/O errors.
 """
 
-from __future__ import annotations
-
 import os
 import time
 import weakref

@@ -1,7 +1,5 @@
 """Runs the programs of this machine, and makes changes durable."""
 
-from __future__ import annotations
-
 import ctypes
 import fcntl
 import os

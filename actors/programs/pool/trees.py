@@ -3,8 +3,6 @@
 Each volume is an *entry* in the `volumes/` of its tree: a directory with `data/` and `labels.json`.
 """
 
-from __future__ import annotations
-
 import tempfile
 from itertools import count
 from pathlib import Path

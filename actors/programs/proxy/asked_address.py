@@ -5,8 +5,6 @@ addresses. Linux reports the address with each datagram, and accepts it again wi
 IPV6_PKTINFO).
 """
 
-from __future__ import annotations
-
 import socket
 import struct
 import sys

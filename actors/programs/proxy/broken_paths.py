@@ -4,8 +4,6 @@ The counts in `traffic.py` only have a few dozen paths, and only for a minute. `
 them, and outlasts both the replicas and a restart of the server.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from .agreed import OVERDUE_S

@@ -3,8 +3,6 @@
 A client needs two file descriptors, one for its own connection and one for the connection to its replica.
 """
 
-from __future__ import annotations
-
 import resource
 from collections.abc import Callable
 
@@ -51,6 +49,6 @@ def _raised_file_limit() -> int:
     try:
         resource.setrlimit(resource.RLIMIT_NOFILE, (hard, hard))
         soft = hard
-    except (OSError, ValueError):
+    except OSError, ValueError:
         pass  # The limit stays unchanged.
     return _UNLIMITED if soft == resource.RLIM_INFINITY else min(soft, _UNLIMITED)

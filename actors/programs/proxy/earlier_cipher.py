@@ -5,8 +5,6 @@
 The data is combined by XOR with the output of SHAKE128, and keyed BLAKE2b authenticates the result with its header.
 """
 
-from __future__ import annotations
-
 import os
 
 _NONCE, _TAG = 16, 16

@@ -6,8 +6,6 @@ The channel is random for each client, so that no client gets the answers of ano
 gate has announced that it reads it, and answers have the cipher of their question.
 """
 
-from __future__ import annotations
-
 import os
 from functools import lru_cache
 from typing import NamedTuple

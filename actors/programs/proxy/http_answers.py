@@ -4,8 +4,6 @@ This is only determined when a client could move to another replica, or when eit
 proxy stores the beginning and the end of an answer, and how long it is.
 """
 
-from __future__ import annotations
-
 import re
 
 HEAD_BYTES = 4096

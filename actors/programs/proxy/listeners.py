@@ -1,7 +1,5 @@
 """Published ports: opens their sockets, and accepts TCP clients."""
 
-from __future__ import annotations
-
 import errno
 import os
 import socket

@@ -1,7 +1,5 @@
 """Waits for all sockets of the proxy, and calls their handlers, in one thread that never blocks."""
 
-from __future__ import annotations
-
 import heapq
 import select
 import sys

@@ -6,8 +6,6 @@
 Without a folder, the program's end of standard input is the control socket, and the process ends with the program.
 """
 
-from __future__ import annotations
-
 import fcntl
 import gc
 import os

@@ -6,8 +6,6 @@ bytes. Probes overlap, so a lost packet does not matter. Rounds are counted inst
 starved does not blame others.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Iterable

@@ -1,8 +1,6 @@
 """A port on loopback that answers every request with 200. HAProxy forwards health checks here, so they fail if the
 proxy has ended or hangs, even while the server is stopped."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import suppress
 

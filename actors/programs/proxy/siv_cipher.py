@@ -1,7 +1,5 @@
 """AES-SIV from the package `cryptography`, the proxy's only import from outside the standard library."""
 
-from __future__ import annotations
-
 import os
 import sys
 from collections.abc import Sequence

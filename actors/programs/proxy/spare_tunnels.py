@@ -1,8 +1,6 @@
 """Manages tunnels that have no client: each first finishes with its previous client, and then waits for the next
 one."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable
 

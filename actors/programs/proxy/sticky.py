@@ -5,8 +5,6 @@ score (rendezvous hashing). So all
 proxies agree without a table, and when a replica ends, only its own groups move.
 """
 
-from __future__ import annotations
-
 from zlib import crc32
 
 from .agreed import SOURCES

@@ -4,8 +4,6 @@ They may keep their connections for hours, and only the successor learns which r
 is the key of a port as JSON, with the socket of a client.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 from collections.abc import Callable

@@ -6,8 +6,6 @@ the loop would not see it. For each client, both sides send data and then one en
 direction of a TCP connection. Once both have, the tunnel is free.
 """
 
-from __future__ import annotations
-
 import errno
 import socket
 from collections.abc import Callable

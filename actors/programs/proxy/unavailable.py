@@ -1,7 +1,5 @@
 """Answers HTTP requests for which there is no replica, so that visitors get a page instead of a closed connection."""
 
-from __future__ import annotations
-
 import re
 
 from .agreed import NO_REPLICA

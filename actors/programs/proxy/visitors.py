@@ -3,8 +3,6 @@
 Only the beginning of each request is examined. Other protocols, and encrypted ones, stay as they are.
 """
 
-from __future__ import annotations
-
 import re
 import socket
 

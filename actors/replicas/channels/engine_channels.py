@@ -1,7 +1,5 @@
 """The channels to the replicas of one engine."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 from functools import partial
 

@@ -1,7 +1,5 @@
 """ChannelSession: answers the client of one channel."""
 
-from __future__ import annotations
-
 from types import TracebackType
 from typing import Any, Protocol
 

@@ -1,7 +1,5 @@
 """Starts the sessions of channels, and limits their number."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...messages import StartChannel, channel_actor

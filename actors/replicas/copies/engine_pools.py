@@ -3,8 +3,6 @@
 Orders are stored, so all of this continues after a restart, whether or not there is a leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

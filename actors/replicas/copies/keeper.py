@@ -1,7 +1,5 @@
 """PoolKeeper: performs all operations on the data of one pool on this host, one at a time."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Knocker: makes one connection attempt to find out whether the machine of a silent host answers."""
 
-from __future__ import annotations
-
 from ...messages import Message
 from ...other_hosts.host_table import HostTable
 from ...programs.fence.knocking import Knock

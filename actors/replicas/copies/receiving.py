@@ -1,7 +1,5 @@
 """The rounds of a target: writes the snapshots that its source offers."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

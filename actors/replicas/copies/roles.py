@@ -1,7 +1,5 @@
 """Makes the data in a pool match the order of its host. All functions block."""
 
-from __future__ import annotations
-
 from ...copies.orders import PoolOrder, SnapshotId
 from ...runtimes.interface import EngineRefused
 from ...runtimes.pools import PoolContents, RuntimePools

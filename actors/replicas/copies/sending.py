@@ -1,7 +1,5 @@
 """The rounds of a source: takes snapshots, and sends them to each target at the target's own pace."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """What a host with pools waits for before its machine shuts down."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...copies.orders import PoolOrder, PoolStatus

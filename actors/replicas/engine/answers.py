@@ -1,7 +1,5 @@
 """Answers questions about replicas that only the engine can answer, such as their health."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Decides when an Engine removes the images, networks and anonymous volumes that no replica needs."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...messages import NodeAnswer

@@ -1,7 +1,5 @@
 """Lets an Engine coexist with users who run Docker and Compose commands by hand."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping
 

@@ -4,8 +4,6 @@ Such a task is handed back once, by which time the leader knows of the disk and 
 returns anyway, for example because its data is here, the replica is tried again until the disk takes it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass
 

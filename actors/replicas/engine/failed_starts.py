@@ -6,8 +6,6 @@ automatic restart waits for it. That wait keeps two attempts from overlapping on
 so that a fix never waits. See `docs/decisions/interruptions.md`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

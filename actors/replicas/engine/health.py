@@ -8,8 +8,6 @@ A check whose program is missing says nothing about the replica, which is theref
 never restarted for it. But it has not passed either, so what depends on its health waits (`state/admission/needs.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from heapq import heappop, heappush
 from zlib import crc32

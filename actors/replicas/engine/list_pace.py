@@ -3,8 +3,6 @@
 The limit is an average. Each step towards a start waits for a list, so a few lists may follow each other at once.
 """
 
-from __future__ import annotations
-
 from ...units import NS_PER_MS
 
 MIN_INTERVAL_MS = 50

@@ -5,8 +5,6 @@ service. Without a health check, the new replicas of a service with a canary onl
 published port that an earlier version had open is never mistaken for an unused one.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Iterable
 
 import msgspec

@@ -4,8 +4,6 @@ A member is asked as soon as it runs, even before its node has assignments. Afte
 a database therefore resolves to its primary again, whether or not the cluster has a leader.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...messages import ChannelTarget, MembersReport, Message

@@ -3,8 +3,6 @@
 A runtime only gives a new container its name if that is free. Nothing but this part takes a name from a container.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...runtimes.interface import DesiredReplica, ObservedReplica, Runtime

@@ -1,7 +1,5 @@
 """Notices that an engine does not respond, and finds out meanwhile which of its replicas still do."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from ...messages import EngineOutage, Message

@@ -1,7 +1,5 @@
 """Answers `ReadOutput` with the pages that a worker reads (`runtimes/output_reading.py`), one page ahead."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """Removes the secrets of a replica from output that becomes part of a reason, and so of events and the status."""
 
-from __future__ import annotations
-
 from ...runtimes.interface import DesiredReplica
 from ...runtimes.reasons import MOST_CHARACTERS
 from ...state.specs.secrets_in_text import secrets_of, without_secrets

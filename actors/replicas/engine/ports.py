@@ -1,7 +1,5 @@
 """Tells the PortPublisher which replicas of an Engine serve which published port."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace

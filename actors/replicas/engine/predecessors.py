@@ -4,8 +4,6 @@ The leader waits for this, too, but not for replicas of nodes that do not respon
 others, its replicas are still running, and two databases would write to the same files.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from ...runtimes.interface import DesiredReplica, ObservedReplica, ReplicaKey

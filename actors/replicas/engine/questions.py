@@ -1,7 +1,5 @@
 """Answers the questions that an engine receives about its replicas and settings."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

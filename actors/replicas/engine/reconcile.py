@@ -5,8 +5,6 @@ continues from the engine's state. Replicas are found by their labels, a second 
 calls use the engine's ID.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from ...runtimes.interface import DesiredReplica, EngineCall, ObservedReplica, ReplicaKey

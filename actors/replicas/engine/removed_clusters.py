@@ -4,8 +4,6 @@
 Its replicas therefore keep running until a user asks for their removal.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Iterable
 

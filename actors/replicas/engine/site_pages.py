@@ -3,8 +3,6 @@
 The PortPublisher sends the requests (`ingress/ports/page_gates.py` and `ingress/ports/page_visits.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...ingress.ports.backend import Backend

@@ -4,8 +4,6 @@ With Docker Compose, an application that starts more slowly than its health chec
 because nothing stops it. Replicas with data are not stopped here either (`start_guard.py`).
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from ...runtimes.interface import DesiredReplica

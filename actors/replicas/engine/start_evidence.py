@@ -5,8 +5,6 @@ the images of databases import their dumps with a temporary server that has none
 That server has a Unix socket, so only a backend can listen on a socket in a volume instead.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator
 
 import msgspec

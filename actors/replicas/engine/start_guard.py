@@ -4,8 +4,6 @@ A replica with data may be importing, migrating or recovering until its first he
 resume an import, so its successor would serve half of the data. See `docs/decisions/interruptions.md`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...runtimes.interface import ObservedReplica, Runtime

@@ -8,8 +8,6 @@ which node uses which engine. Engines answer agents directly.
             <── NodeAnswer ─              <── NodeAnswer ─
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ Traefik routes to every running container, unless the engine has a health check 
 update with `start-first` therefore get a check whose result is set here. `docs/decisions/like-compose.md` has details.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...runtimes.interface import ObservedReplica, Runtime

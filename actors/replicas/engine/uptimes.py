@@ -1,8 +1,6 @@
 """Knows how long replicas have been running. The cluster clock does not, because it loses the time since the last log
 entry with each restart or election."""
 
-from __future__ import annotations
-
 from functools import partial
 
 from ...runtimes.interface import Runtime

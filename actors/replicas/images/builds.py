@@ -4,8 +4,6 @@ Such a service has a name like `shop-web`, under which Docker Hub can only have 
 its build as `force_update`. Users can set that field, too.
 """
 
-from __future__ import annotations
-
 from ...runtimes.interface import DesiredReplica
 
 

@@ -1,7 +1,5 @@
 """The images that an engine gets from other engines, and sends to them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from hashlib import sha256
 from typing import Any

@@ -1,7 +1,5 @@
 """The images of an Engine: pulls what its replicas need, and removes the rest."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 from msgspec.structs import replace

@@ -6,8 +6,6 @@ Engine ── starts ──> ImageFetcher ── FindImage ──> other Engines
                                   <── VolumeChunk ─
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """Tells the leader about local images that no registry may have, and notices when a user removes one."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

@@ -3,8 +3,6 @@
 A refused pull is repeated after pauses (`pull_pauses.py`). Until then, replicas that need the image wait.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 
 import msgspec

@@ -1,7 +1,5 @@
 """Finds out which images the image names of services now refer to, once for all nodes with the same engine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

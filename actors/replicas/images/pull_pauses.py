@@ -1,8 +1,6 @@
 """Pauses between attempts to pull an image that was refused. Registries limit the number of requests, and count refused
 ones, too: Docker Hub allows 100 in six hours."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...system.backoff import Backoff

@@ -4,8 +4,6 @@ A download can take hours, so each call has a worker of its own. Most calls find
 once. Only these count towards the limit, so no download keeps another image waiting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Container
 from typing import Literal
 

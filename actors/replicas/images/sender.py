@@ -1,7 +1,5 @@
 """ImageSender: sends an image to an ImageFetcher, and then ends."""
 
-from __future__ import annotations
-
 from ...messages import CopyEnded, VolumeSettings
 from ...runtimes.interface import CopyProgram, Runtime
 from ...runtimes.simulated.runtime import SimulatedEngine

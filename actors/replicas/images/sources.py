@@ -1,7 +1,5 @@
 """Where the images of an engine come from: their registry, or else the engine of another host."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

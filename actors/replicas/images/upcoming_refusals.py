@@ -1,8 +1,6 @@
 """Finds out in advance whether the engine would refuse a version: it may be too old for a setting, or lack a
 permission for an engine option."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 

@@ -1,7 +1,5 @@
 """UploadReceiver: writes the parts of one upload to the engine."""
 
-from __future__ import annotations
-
 from types import TracebackType
 from typing import Any
 

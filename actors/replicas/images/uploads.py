@@ -6,8 +6,6 @@
 An upload that no deployment uses is removed like any other image that was last needed an hour ago.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from functools import partial
 from typing import Any

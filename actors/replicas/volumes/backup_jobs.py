@@ -1,7 +1,5 @@
 """Has workers carry out the jobs of an engine that concern backups, and keeps replicas from disturbing them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection
 from typing import NamedTuple, cast
 

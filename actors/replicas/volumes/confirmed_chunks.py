@@ -5,8 +5,6 @@ heartbeats of Raft, which must not wait for long, so the data in flight is limit
 moment.
 """
 
-from __future__ import annotations
-
 from ...messages import ChunksTaken, VolumeChunk
 from ...units import NS_PER_MS, NS_PER_S
 

@@ -1,7 +1,5 @@
 """The copies of volumes that an engine sends and receives."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from hashlib import sha256

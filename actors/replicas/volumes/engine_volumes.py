@@ -1,7 +1,5 @@
 """The volumes of an Engine: their list, their copies, and the jobs of the leader."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -4,8 +4,6 @@ The leader learns of the loss from the next list of volumes, which may be later 
 are in no list, so they are checked and reported here.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...messages import VolumeJob, VolumeJobStatus

@@ -1,7 +1,5 @@
 """What an engine should do with the data of its volumes, as the leader has decided, and how far it is."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 

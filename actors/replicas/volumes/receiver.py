@@ -1,7 +1,5 @@
 """VolumeReceiver: writes what a VolumeSender sends into a volume."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...messages import ChunksTaken, CopyEnded, Message, ReceiveVolume, VolumeChunk

@@ -4,8 +4,6 @@ The engines cannot be relied on for this. Podman creates every missing path, and
 SELinux label, or for a container that was created before its mount had the setting.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from functools import partial
 from typing import NamedTuple

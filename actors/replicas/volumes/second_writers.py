@@ -1,7 +1,5 @@
 """Notices containers of other programs that begin to write to the data of a running replica."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import suppress
 

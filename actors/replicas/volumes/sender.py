@@ -1,7 +1,5 @@
 """VolumeSender: reads a volume, and sends what has changed to the engine of another node."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...messages import ChunksTaken, CopyEnded, Message, ReceiveVolume, VolumeSettings

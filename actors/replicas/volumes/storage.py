@@ -1,8 +1,6 @@
 """The disks and volumes of an engine: disks that are nearly full, the volumes that exist, and the volumes whose slot is
 gone."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ A slot without a replica may only be waiting for its restart, or for a node, and
 whether that is the case, so the engine asks a node, which reads it linearizably.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 
 from ...leader.answers.services import SLOTS

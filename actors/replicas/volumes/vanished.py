@@ -1,7 +1,5 @@
 """Keeps a replica from starting empty after somebody has deleted its volume, for example with `docker volume prune`."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...causes.kinds import Cause, VolumeVanished, WaitsForVolumeList

@@ -4,8 +4,6 @@ The leader says who is expected (`state/services/volume_sharing.py`). Who actual
 just before each start, so containers of Docker Compose and `docker run` count, too.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from functools import partial
 from shlex import quote

@@ -1,7 +1,5 @@
 """A connection to a port of a replica, from the machine that its engine belongs to."""
 
-from __future__ import annotations
-
 import socket
 
 from ..channel_buffers import ChannelBuffers

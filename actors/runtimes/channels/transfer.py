@@ -3,8 +3,6 @@
 Nothing here waits for a single side: a command may write while it does not read, and the other way round.
 """
 
-from __future__ import annotations
-
 import os
 import select
 import socket
@@ -263,7 +261,7 @@ class SocketStream:
             return data
         try:
             return self._connection.recv(_CHUNK)
-        except (BlockingIOError, ssl.SSLWantReadError):
+        except BlockingIOError, ssl.SSLWantReadError:
             return None
         except OSError:
             return b""
@@ -271,7 +269,7 @@ class SocketStream:
     def write(self, data: bytes) -> int:
         try:
             return self._connection.send(data)
-        except (BlockingIOError, ssl.SSLWantWriteError):
+        except BlockingIOError, ssl.SSLWantWriteError:
             return 0
 
     def end(self) -> None:

@@ -1,8 +1,6 @@
 """Copies the data of volumes on other machines. The copy program runs with the remote machine's own Python, and the
 engine connects its standard input and output to this process."""
 
-from __future__ import annotations
-
 from struct import Struct
 from typing import Any
 

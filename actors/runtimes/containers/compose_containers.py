@@ -1,7 +1,5 @@
 """Reads the containers that Docker Compose has in an engine. `volumes/adopted.py` explains offers and placeholders."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Mapping

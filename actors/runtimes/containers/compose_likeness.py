@@ -1,7 +1,5 @@
 """Gives a container the host name, labels, exposed ports and health check that Docker Compose's would have. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator, Mapping
 from itertools import islice

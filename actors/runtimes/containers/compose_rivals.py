@@ -4,8 +4,6 @@ Compose's container only gets the traffic of a service where a replica of that s
 else it is a stray: on the former host of a database, for example, it has old data or none.
 """
 
-from __future__ import annotations
-
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping

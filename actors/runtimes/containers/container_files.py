@@ -1,7 +1,5 @@
 """Where the secrets and configs of a container go, and the archives that bring them there. Pure."""
 
-from __future__ import annotations
-
 import io
 import posixpath
 import tarfile

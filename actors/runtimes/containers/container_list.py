@@ -1,7 +1,5 @@
 """The list of an engine's containers, which is only read again if it may have changed."""
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Iterator, Mapping

@@ -4,8 +4,6 @@ Only the result shows which image a name meant at that moment, which log options
 discards. A container cannot be changed afterwards, and neither can its labels.
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 from .client.api import EngineApi

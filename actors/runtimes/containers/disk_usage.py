@@ -1,7 +1,5 @@
 """What uses the disks of a container engine on this machine: images, volumes, logs, the build cache."""
 
-from __future__ import annotations
-
 import os
 import tomllib
 from collections.abc import Mapping
@@ -84,7 +82,7 @@ def _find_containerd_root(info: Mapping[str, Any]) -> str:
     """Return the directory of the machine's containerd. Empty if Docker runs its own, below its own directory."""
     try:
         config = tomllib.loads(CONTAINERD_CONFIG.read_text(encoding="utf-8"))
-    except (OSError, ValueError):
+    except OSError, ValueError:
         config = {}
     address = config.get("grpc", {}).get("address") or _CONTAINERD_ADDRESS
     used = (info.get("Containerd") or {}).get("Address") or address  # Docker says it since version 27.

@@ -1,7 +1,5 @@
 """Frees a volume from the kept containers of replicas. Engines refuse to remove a volume that any container mounts."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 from .client.api import EngineApi, EngineFailure, refusing

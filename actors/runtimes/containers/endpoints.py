@@ -1,7 +1,5 @@
 """The networks that a container joins, and its names in each of them. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import Any
 

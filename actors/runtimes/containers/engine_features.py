@@ -4,8 +4,6 @@ A replica is refused if it would otherwise get the wrong files or interfaces. Wi
 would under Compose, and the status says what it lacks.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import NamedTuple
 

@@ -3,8 +3,6 @@
 Many programs end with 0 when they are asked to. Neither Docker nor Podman stores who asked.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Mapping

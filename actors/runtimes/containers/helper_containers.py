@@ -3,8 +3,6 @@
 They have none of the labels of replicas, so each kind needs a label of its own, with which its leftovers are found.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import sys

@@ -1,7 +1,5 @@
 """Takes this machine off the network for a drill, with firewall entries that the kernel removes when they expire."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable
 from ipaddress import IPv4Address, IPv6Address, ip_address

@@ -3,8 +3,6 @@
 If the file is lost, such a container seems to belong to an old task, and is replaced.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection, Mapping
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Checks the TCP ports of a container, and finds the port that its image names."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Chooses the log driver of a container, and its options. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Makes a container a member of a database with standbys: the driver starts the program of the image."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from importlib.resources import files
 from typing import Any

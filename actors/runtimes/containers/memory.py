@@ -1,7 +1,5 @@
 """Reads how much memory containers need and have left, in cgroups of either version. Cache counts as free."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The names that networks and their replicas have once a network has a successor (`networks/successors.py`)."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 

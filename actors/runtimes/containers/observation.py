@@ -1,7 +1,5 @@
 """Reads replicas from the engine's list of containers, and from the labels that `request_body.py` gave them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Container, Mapping, Sequence
 from typing import Any, Literal, NamedTuple

@@ -3,8 +3,6 @@
 Each of them is passed in the way that Podman reads, or refused with the reason.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from pathlib import Path
 from typing import Any

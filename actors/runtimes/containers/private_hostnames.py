@@ -4,8 +4,6 @@ Docker adds the host name of every container to the DNS of its networks, so a on
 its service. Its container therefore starts with a random name, and a helper container sets the real one.
 """
 
-from __future__ import annotations
-
 from ..interface import EngineRefused
 from .client.api import EngineApi, refusing
 from .helper_containers import HelperContainers, machine_program

@@ -1,7 +1,5 @@
 """Finds the containers whose network, shared memory or processes a replica uses."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 from msgspec.structs import replace

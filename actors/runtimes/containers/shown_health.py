@@ -4,8 +4,6 @@ Docker's check runs a file in the container, which is either a program that succ
 shell, so that program is Docker's own `docker-init`, which needs no libraries.
 """
 
-from __future__ import annotations
-
 import io
 import os
 import shutil

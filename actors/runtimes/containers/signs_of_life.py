@@ -1,7 +1,5 @@
 """Finds out which containers still run while their engine cannot be asked, by connecting to them."""
 
-from __future__ import annotations
-
 import errno
 import selectors
 import socket

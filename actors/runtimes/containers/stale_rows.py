@@ -4,8 +4,6 @@ Docker only updates its list once it has saved a container's state. On a full di
 container as exited after its next start, or as running after its end, until its state changes again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Container, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Measures what containers use. Asking the engine costs 15 ms of CPU time per container; reading a cgroup, 0.1 ms."""
 
-from __future__ import annotations
-
 import os
 import time
 from pathlib import Path
@@ -81,7 +79,7 @@ class ContainerUsage:
                 return _measured(groups)
             with self._api.client() as client:
                 return _sample_of(client.stats(id, stream=False, one_shot=True))
-        except (EngineFailure, OSError, KeyError, ValueError):
+        except EngineFailure, OSError, KeyError, ValueError:
             return None
 
 

@@ -1,7 +1,5 @@
 """Describes a volume for the request that creates a replica's container, or a helper's. Pure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...state.specs.containers import Mount

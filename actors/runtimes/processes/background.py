@@ -1,7 +1,5 @@
 """A command that runs on this machine while its caller watches it. It ends with this program."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

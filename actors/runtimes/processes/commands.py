@@ -1,7 +1,5 @@
 """A command beside the process of a replica: with its environment, folder, user and limits."""
 
-from __future__ import annotations
-
 import fcntl
 import os
 import pty

@@ -5,8 +5,6 @@ A process uses the machine's own file system, so nothing can be mounted for it. 
 directories that are such paths, or paths below a volume, are translated to the actual location.
 """
 
-from __future__ import annotations
-
 import os
 import posixpath
 import pwd

@@ -8,8 +8,6 @@ Lines contain no time. `times` records the size of the log at certain times, and
 entry after it. The first entry of `times` is the start of the stored part.
 """
 
-from __future__ import annotations
-
 import ctypes
 import os
 import struct

@@ -1,7 +1,5 @@
 """Processes have no images."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from ...state.specs.service import ServiceSpec

@@ -1,7 +1,5 @@
 """Lets a process see a different `/etc/hosts` from its machine's. This needs the right to mount."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 from functools import cache

@@ -1,8 +1,6 @@
 """Maps file owners between hosts. Users and groups have different IDs on each host, so copies preserve their names
 instead."""
 
-from __future__ import annotations
-
 import grp
 import os
 import pwd

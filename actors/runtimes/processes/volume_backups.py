@@ -1,7 +1,5 @@
 """Backs up the volumes of processes, which are directories of this machine."""
 
-from __future__ import annotations
-
 import atexit
 import os
 import shutil

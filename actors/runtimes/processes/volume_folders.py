@@ -1,7 +1,5 @@
 """The volumes of processes, which are directories: named ones, and the anonymous ones of each slot."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess
@@ -281,7 +279,7 @@ def _read_slot(folder: Path) -> SlotFolder:
     file = folder / "slot.json"
     try:
         return msgspec.json.decode(file.read_bytes(), type=SlotFolder)
-    except (FileNotFoundError, msgspec.DecodeError):
+    except FileNotFoundError, msgspec.DecodeError:
         raise EngineRefused(f"{file} is damaged; restart the service, which writes it again") from None
 
 

@@ -1,7 +1,5 @@
 """Adds a backup to a repository: from a local copy if its place has one, and otherwise from the volume itself."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager

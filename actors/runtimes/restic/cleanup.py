@@ -1,7 +1,5 @@
 """Deletes old backups, either after a new backup or to make room for it. A new backup counts even if this fails."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import suppress
@@ -97,7 +95,7 @@ def _make_room(repository: Repository, *, is_full: bool, spares_recent: bool) ->
         if expired:
             _forget(repository, expired)
         repository.prune("--max-repack-size", "0")  # Repacking needs room itself.
-    except (EngineConflict, EngineRefused):
+    except EngineConflict, EngineRefused:
         return False
     with suppress(EngineConflict, EngineRefused):
         repository.prune()

@@ -1,7 +1,5 @@
 """Runs the commands of a backup job. Each has a time limit, can be cancelled, and reports when it is stuck."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import AbstractContextManager

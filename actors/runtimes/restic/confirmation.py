@@ -1,8 +1,6 @@
 """Makes sure that the repository has all data of a new snapshot. restic trusts its index, and so does not notice if
 another program has pruned an upload."""
 
-from __future__ import annotations
-
 from ..interface import EngineRefused
 from . import output
 from .commands import Result

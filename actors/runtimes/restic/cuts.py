@@ -11,8 +11,6 @@ their summary. These facts tell them apart, in this order:
 A snapshot without any of these facts counts as whole.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from contextlib import suppress
 from functools import cached_property
@@ -80,7 +78,7 @@ class Cuts:
     def _verdicts(self) -> Verdicts:
         try:
             return msgspec.json.decode(self._file.read_bytes(), type=Verdicts)
-        except (OSError, msgspec.DecodeError):
+        except OSError, msgspec.DecodeError:
             return {}
 
     def _save(self) -> None:

@@ -1,7 +1,5 @@
 """What the backup jobs of one runtime share, and keep across restarts."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from pathlib import Path
 from threading import Lock

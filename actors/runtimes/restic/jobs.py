@@ -1,7 +1,5 @@
 """Carries out a BackupTask, in the same way for all runtimes."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, contextmanager, nullcontext
 

@@ -5,8 +5,6 @@ and a container does not see the processes of another. So each process announces
 in a file until it has ended well, or its lock is gone.
 """
 
-from __future__ import annotations
-
 import re
 import time
 from collections.abc import Callable, Iterator

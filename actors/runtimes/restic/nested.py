@@ -4,8 +4,6 @@ They are beside the volume's own directory, because several replicas can have on
 volume can have files of its own there.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 from urllib.parse import quote, unquote

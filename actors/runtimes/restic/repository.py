@@ -1,7 +1,5 @@
 """The calls of restic for the backups of one volume."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from functools import partial
 

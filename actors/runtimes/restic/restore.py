@@ -4,8 +4,6 @@ First all of the backup arrives beside the data. From then on, files are only re
 the repository. The anonymous volumes below the volume are replaced first, so the volume tells whether all is done.
 """
 
-from __future__ import annotations
-
 from contextlib import suppress
 
 import msgspec
@@ -48,7 +46,7 @@ def restore(repository: Repository) -> tuple[Snapshot, ...] | None:
     if free_mib is not None:
         try:
             _fetch(repository, free_mib)
-        except (EngineConflict, EngineRefused):
+        except EngineConflict, EngineRefused:
             for directory in directories:
                 repository.script(_STEPS, "cleaning up", directory, "discard_download", limit=FINISHING)
             raise

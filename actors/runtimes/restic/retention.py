@@ -6,8 +6,6 @@ backup never displaces a better one. Third, rules by period also keep all recent
 day may have been made after a mishap.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Collection, Hashable, Sequence
 from datetime import UTC, datetime
 

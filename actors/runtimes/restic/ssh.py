@@ -3,8 +3,6 @@
 A server's host key is trusted the first time, and each host remembers it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Backs up a text instead of a volume, and reads it again."""
 
-from __future__ import annotations
-
 from ...state.values.volume_backups import Snapshot
 from .cleanup import apply_retention, with_room
 from .confirmation import confirm_snapshot, verify_index

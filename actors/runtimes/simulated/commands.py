@@ -1,7 +1,5 @@
 """What a simulated replica can do: a few commands, without files or other programs."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Copies between simulated engines: the programs that read and write the data of their volumes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 

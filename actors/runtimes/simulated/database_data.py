@@ -1,7 +1,5 @@
 """What a simulated database stores in its volume, and what has been acknowledged to its clients."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...state.values.standbys import Line

@@ -1,7 +1,5 @@
 """Connects the simulated databases of several engines with each other, and with their clients."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from threading import RLock

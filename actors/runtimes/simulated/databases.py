@@ -1,7 +1,5 @@
 """The databases on one simulated engine: members of databases with standbys, and plain replicas with a volume."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from msgspec.structs import replace

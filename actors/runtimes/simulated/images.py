@@ -1,7 +1,5 @@
 """The images of simulated engines, and the registry that they come from."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from contextlib import AbstractContextManager
 

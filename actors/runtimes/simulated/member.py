@@ -1,7 +1,5 @@
 """A simulated member of a database with standbys: PostgreSQL together with the driver `standbys/postgres/`."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """The command `talk` in a simulated member: it reads orders and writes reports, as lines of text."""
 
-from __future__ import annotations
-
 from ...units import NS_PER_MS
 from ..channel_buffers import ChannelBuffers
 from .member import ReadOrder, SimulatedMember

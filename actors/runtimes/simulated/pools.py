@@ -1,7 +1,5 @@
 """The pools of one simulated engine."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Sequence
 

@@ -1,7 +1,5 @@
 """The repositories of simulated engines. As with restic, a repository is destroyed if it is created twice at once."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from typing import Protocol

@@ -1,7 +1,5 @@
 """The requests of which the calls to a simulated engine consist."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import Any, Literal, TypeVar
 

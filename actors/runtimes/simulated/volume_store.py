@@ -1,7 +1,5 @@
 """The volumes of one simulated engine."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from hashlib import sha256

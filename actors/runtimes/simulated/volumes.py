@@ -1,7 +1,5 @@
 """The volumes of simulated engines. They record who has written to them, so that copies can be compared."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...state.specs.containers import Mount

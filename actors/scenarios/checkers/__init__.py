@@ -5,8 +5,6 @@
 `CHECKERS` contains them by name. A test violates each of them in two ways.
 """
 
-from __future__ import annotations
-
 from .base import Checker, PromiseBroken
 from .calls import CallsExecutedOnce
 from .capacity import CapacityNeverExceeded

@@ -1,7 +1,5 @@
 """The base class of checkers, which observe a run and raise PromiseBroken if their property is violated."""
 
-from __future__ import annotations
-
 from typing import Any, ClassVar
 
 from ...node import Node

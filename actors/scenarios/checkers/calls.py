@@ -1,7 +1,5 @@
 """Service calls are executed once: applying the log from its first entry executes each accepted call exactly once."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from hashlib import sha256
 from typing import Any

@@ -1,7 +1,5 @@
 """No node gets more replicas than it has room for."""
 
-from __future__ import annotations
-
 from ...node import Node
 from .base import ReplicaChecker
 

@@ -1,7 +1,5 @@
 """Committed entries remain: every node applies the same ones, and every later leader has them (Raft §5.4)."""
 
-from __future__ import annotations
-
 from hashlib import blake2b
 from typing import Any, NamedTuple
 

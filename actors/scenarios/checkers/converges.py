@@ -1,7 +1,5 @@
 """After the faults have ended, the cluster repairs itself: one leader, equal states, and running replicas."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Any
 

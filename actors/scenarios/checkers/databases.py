@@ -1,7 +1,5 @@
 """Clients write to each database with standbys a few times per second, and remember what was acknowledged."""
 
-from __future__ import annotations
-
 from .base import Checker
 
 

@@ -1,7 +1,5 @@
 """Data that a member considers durable is still on its disk after a power failure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...raft.core import Raft, Restored

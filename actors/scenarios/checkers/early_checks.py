@@ -4,8 +4,6 @@ they had no time to watch.
 The verbs report here, so the warnings are the same for a file, a `Simulation`, the pytest fixture and a virtual `Yard`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Containers on an engine run once, according to the engine itself instead of its clients."""
 
-from __future__ import annotations
-
 from ...runtimes.simulated.runtime import SimulatedEngine
 from .base import Checker
 

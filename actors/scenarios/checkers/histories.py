@@ -1,8 +1,6 @@
 """Clients see a single service that processes requests one after the other, however many nodes there are:
 linearizability."""
 
-from __future__ import annotations
-
 from .base import Checker
 from .linearizability import NotLinearizable, check
 

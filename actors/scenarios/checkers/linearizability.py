@@ -7,8 +7,6 @@ after its request, or never, so its answer is open until the end. This code know
 are any increasing numbers.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

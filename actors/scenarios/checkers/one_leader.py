@@ -1,7 +1,5 @@
 """Election safety: a term has at most one leader (Raft §5.2)."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...raft.core import Raft

@@ -1,7 +1,5 @@
 """Nodes that share one machine share its data, so a database that outlives its node says nothing about real hosts."""
 
-from __future__ import annotations
-
 from ...state.specs.volumes import volumes_of
 from ...system import Event
 from .base import Checker

@@ -1,7 +1,5 @@
 """The changes that no step has waited for. A run that ended before them would not have checked their effects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass

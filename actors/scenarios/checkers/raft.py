@@ -1,7 +1,5 @@
 """Checks Raft's invariants (raft/invariants.py) after every step, and that equal entries give equal states."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Any
 

@@ -1,7 +1,5 @@
 """No replica is lost: requested replicas are placed if there is room, and placed ones actually run."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from ...state.machine import ClusterState

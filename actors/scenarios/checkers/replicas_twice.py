@@ -1,7 +1,5 @@
 """No replica runs twice: each slot has one task, and each task is on one node."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from ...node import Node

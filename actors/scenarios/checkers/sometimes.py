@@ -5,8 +5,6 @@ A run only records whether each of them has held. The verdict belongs to whateve
 or the pytest plugin.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from ...faults.fault import Fault

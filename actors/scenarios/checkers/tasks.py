@@ -1,7 +1,5 @@
 """A task never returns to an earlier state."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from ...node import Node

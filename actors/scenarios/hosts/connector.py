@@ -1,7 +1,5 @@
 """The connector of a simulated host, with what its server learns from it about the networks there."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable
 

@@ -1,7 +1,5 @@
 """Merges the events of simulated hosts into one log, in which each happens once."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...system import Event

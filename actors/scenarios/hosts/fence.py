@@ -1,7 +1,5 @@
 """What `programs/fence` does on a simulated host, with or without its server."""
 
-from __future__ import annotations
-
 from ...programs.fence.guard import GRACE_S
 from ...units import NS_PER_MS, NS_PER_S
 from .machine import SimulatedHost

@@ -1,7 +1,5 @@
 """Simulated hosts on one clock. Each server has a system of its own, as it has a process of its own in reality."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping
 from functools import partial
 from random import Random

@@ -1,8 +1,6 @@
 """Measures which writes to the volumes of simulated hosts are lost. Replicas write continuously, so a loss is measured
 as a duration."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
 from itertools import takewhile

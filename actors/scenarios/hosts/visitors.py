@@ -1,7 +1,5 @@
 """What visitors of simulated hosts are served, judged by web servers, proxies and engines instead of by the log."""
 
-from __future__ import annotations
-
 from ...ingress.domains.web_server import Route
 from ...ingress.ports.proxy_interface import PortKey
 from ...ingress.simulated_daemon import SimulatedDaemon

@@ -1,7 +1,5 @@
 """Reports of a run. `api/page` writes the HTML page."""
 
-from __future__ import annotations
-
 from .chrome import chrome_trace
 from .junit import junit_xml
 from .lanes import Lanes, Span, clusters_of, lanes_of, main_cluster, of_cluster

@@ -1,7 +1,5 @@
 """Chrome's trace format, for Perfetto (ui.perfetto.dev) and chrome://tracing: nodes as tracks, messages as flows."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Sequence
 from typing import Any

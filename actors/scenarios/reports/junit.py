@@ -1,7 +1,5 @@
 """JUnit XML for CI servers: a test case for each scenario, with the seed as a property, and the report of a failure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from xml.etree import ElementTree

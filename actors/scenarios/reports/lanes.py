@@ -1,7 +1,5 @@
 """A run by node: who led, was down or paused, how many replicas each had, and which links were cut."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 

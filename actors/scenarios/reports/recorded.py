@@ -1,7 +1,5 @@
 """Reads an event log of a scenario or of a running program."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import msgspec

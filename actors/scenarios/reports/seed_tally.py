@@ -1,8 +1,6 @@
 """Counts for how many seeds of each pytest test a `sometimes` has held. Every seed is a test of its own, possibly in
 another process, so the results arrive with pytest's reports."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Mapping
 

@@ -3,8 +3,6 @@
 Its regular expression is `(?<host>\\S*) (?<clock>{.*})\\n(?<event>.*)`, and stands in the first line.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 

@@ -1,8 +1,6 @@
 """Runs a `Change` as a step of a scenario. Its errors fail the scenario. If the step has no `within`, the end of the
 run waits for the change."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
@@ -67,7 +65,7 @@ class StepChange(Change):
         """Ask about the progress. Raises RaftyardError."""
         try:
             return self._stage._request(question, READ_S)
-        except (ActorError, TimedOut):
+        except ActorError, TimedOut:
             raise Unavailable("the cluster does not answer") from None
 
     def follow_verdicts(

@@ -1,7 +1,5 @@
 """Verbs for conditions: now, in time, always, never, or sometimes."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Collection
 from functools import partial

@@ -1,8 +1,6 @@
 """What a scenario does differently on the cluster of another program: its faults end even if the scenario is killed,
 and it takes real hosts off the network."""
 
-from __future__ import annotations
-
 from secrets import token_hex
 from typing import Any
 
@@ -68,7 +66,7 @@ class DrillVerbs(HostVerbs):
         request = RenewDrill(drill=self._drill, for_s=self._measure_lease_s(), links=links, nodes=nodes)
         try:
             self.system.ask(cluster_actor(CLUSTER), request, MAX_RENEWAL_S)
-        except (ActorError, Unavailable):
+        except ActorError, Unavailable:
             pass  # The next renewal may succeed. Otherwise, the faults end early.
         except RaftyardError as error:
             self._has_leases = False

@@ -1,7 +1,5 @@
 """The verb `engine`, which makes the simulated engine for containers fail."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,8 +1,6 @@
 """Verbs for separate hosts: lose, reboot and break. With such hosts, the verbs for nodes and links affect whole hosts
 and everything between them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 from itertools import chain
 from typing import Any, cast

@@ -4,8 +4,6 @@ A link is cut as long as any fault cuts it, so if two faults overlap, the end of
 existing cluster, links that were cut or slow before the first fault return to that state after the last one.
 """
 
-from __future__ import annotations
-
 from itertools import chain
 from typing import Any
 

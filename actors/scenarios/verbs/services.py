@@ -1,8 +1,6 @@
 """Verbs for services: service calls, changes, stacks, placement, and the reads and writes whose history must be
 linearizable."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Finds values that stand for a truth value in a condition, but are the same whatever the cluster does."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from inspect import iscoroutine, isgenerator, isroutine

@@ -1,8 +1,6 @@
 """A copy of what conditions see just before a fault. A program's later checks are not known yet at that moment, so they
 are evaluated on this copy afterwards."""
 
-from __future__ import annotations
-
 from itertools import permutations
 from types import SimpleNamespace
 from typing import Any

@@ -1,7 +1,5 @@
 """Verbs for volumes: back them up, restore them, and choose one of their copies."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...errors import Conflict

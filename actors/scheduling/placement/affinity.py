@@ -1,7 +1,5 @@
 """Ranks nodes by the affinities of a service, in groups with the same sum of weights, best first."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 import numpy as np

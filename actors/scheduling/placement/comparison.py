@@ -1,7 +1,5 @@
 """Shows users how affinities and the profile rank the nodes for the next replica of a service."""
 
-from __future__ import annotations
-
 from functools import partial
 
 import msgspec

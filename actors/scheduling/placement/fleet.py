@@ -4,8 +4,6 @@ Reservations are subtracted and returned one node at a time. Each change increas
 can be updated for changed nodes only.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

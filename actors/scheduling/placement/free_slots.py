@@ -4,8 +4,6 @@ The results are the same as when placing one replica at a time. The level of fre
 placed is found by binary search, so a hundred thousand replicas on five thousand nodes take a millisecond.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import numpy as np

@@ -4,8 +4,6 @@ A mix is a snapshot: the most common kinds, with integer weights. It is replaced
 sufficiently, so that scores based on it can be cached in between.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

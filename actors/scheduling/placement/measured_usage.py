@@ -6,8 +6,6 @@ node answers in a later round. If the service was not measured, the replica's re
 nothing, the average usage of a measured service.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 import numpy as np

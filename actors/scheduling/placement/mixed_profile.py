@@ -7,8 +7,6 @@ node's resources in proportion. The loss is exact. The direction is only a rough
 steps, within which the loss decides.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import numpy as np

@@ -3,8 +3,6 @@
 This is the default. A profile in the spec replaces it, and preferences come before it.
 """
 
-from __future__ import annotations
-
 import numpy as np
 
 from ...state.machine import ClusterState

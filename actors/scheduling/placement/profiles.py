@@ -1,7 +1,5 @@
 """Scores nodes by profile, in integers. Higher is better, and ties go to the first node."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Protocol
 

@@ -4,8 +4,6 @@ Scores are cached for each kind of reservation. For the next replica of the same
 again, with the same result as scoring all.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 
 import msgspec

@@ -8,8 +8,6 @@ one by one with cached scores, and `usage` by measurements (`measured_usage.py`)
 The work of a plan is limited in counted steps instead of time, so that the result is the same on every machine.
 """
 
-from __future__ import annotations
-
 import heapq
 from collections.abc import Callable, Iterable, Sequence
 

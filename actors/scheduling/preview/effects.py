@@ -1,7 +1,5 @@
 """Predicts the effect of a change: what it would start, stop, move and leave waiting, for each service."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Generator, Iterator
 from typing import Any, Literal

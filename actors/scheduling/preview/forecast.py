@@ -5,8 +5,6 @@ later ones assume that replicas keep running, that jobs for which others wait su
 there are no other requests.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Generator

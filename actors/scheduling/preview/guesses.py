@@ -5,8 +5,6 @@ for any guess. A value without a stored counterpart gets a random mark, because 
 places, for example to recognize a password that has moved, or a service that was renamed.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Corrects the preview of a loss for images that no registry has. A forecast assumes that every node can get them."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 import msgspec

@@ -1,7 +1,5 @@
 """Requests to predict the effect of a change, and the commands that would make it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -5,8 +5,6 @@ how these are distributed, none would wait. For each remaining node, the loss is
 state.
 """
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from functools import partial
 

@@ -4,8 +4,6 @@ One call calculates the cost of a task on every node at once, and another the co
 task. This makes numpy fast enough for a search. Amounts are integers in floats, which are exact (see Problem).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import numpy as np

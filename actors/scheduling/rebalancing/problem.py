@@ -5,8 +5,6 @@ that has fewer than the maximum number of tasks of its service. The cost consist
 safety levels, and moves.
 """
 
-from __future__ import annotations
-
 from dataclasses import dataclass
 
 import numpy as np

@@ -12,8 +12,6 @@ are our nodes, tasks and services. It adds these to `problem.py`:
 - The cost of a move can depend on both nodes, and the service with the most moves can have an additional cost.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from dataclasses import dataclass, field, replace
 from typing import Any

@@ -1,8 +1,6 @@
 """Searches for moves that make an assignment cheaper. Each step makes one move or exchange for the node with the
 highest cost."""
 
-from __future__ import annotations
-
 import numpy as np
 
 from ...state.values.number_runs import Ints, Mask

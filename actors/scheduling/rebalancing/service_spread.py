@@ -5,8 +5,6 @@ A replica only leaves a group or node that exceeds its even share by more than h
 brings both the source and the target closer to their shares.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import msgspec

@@ -1,8 +1,6 @@
 """Ensures that a token for single stacks cannot add, change or remove anything that needs the right admin. It may leave
 such parts as they are."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping, Sequence
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Every field of a spec has an entry here. The entries decide what log entries mea
 field needs new rules (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 

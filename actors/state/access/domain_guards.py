@@ -1,8 +1,6 @@
 """The passwords and allowed addresses of domains. Tokens for single stacks may set their own, but cannot change or
 remove an administrator's."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from hashlib import sha256
 

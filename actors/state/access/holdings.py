@@ -1,8 +1,6 @@
 """Lists the volumes, networks, ports and domains that services hold. These names are shared by all stacks and clusters
 of a server."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import NamedTuple
 

@@ -4,8 +4,6 @@ reading a key.
 These lists decide what log entries mean, so a change needs new rules (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 from ..specs.containers import Mount
 from ..specs.directories import contains, normalized
 

@@ -1,7 +1,5 @@
 """Derives from names which stack owns what, as was done before `Rules.OWNERS_ARE_RECORDED`."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..rules import Rules

@@ -5,8 +5,6 @@ volume or network owns it, for as long as any service uses it or an engine has t
 `external` or has its own `name` is shared on purpose, and has no owner.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from typing import TYPE_CHECKING
 

@@ -4,8 +4,6 @@ others, and must not change anything that needs the right admin.
 What belongs to other clusters is checked before a command is in the log (`frontdoor/access/other_clusters.py`).
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..rules import Rules

@@ -1,7 +1,5 @@
 """Applies commands about the logins of registries."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..tables.cluster_tables import ClusterTables, Handlers

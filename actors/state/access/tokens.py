@@ -1,7 +1,5 @@
 """Access tokens of people and programs: what each may do, and until when. Only cluster 0 stores tokens."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

@@ -12,8 +12,6 @@ schedules use the admitted version. The leader admits a newer one as soon as `wa
 The log only gets the result, so this folder can change without new log rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import chain
 

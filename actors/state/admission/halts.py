@@ -1,7 +1,5 @@
 """Recognizes a service that will not meet a condition until a user acts."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Literal, NamedTuple
 

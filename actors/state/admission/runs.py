@@ -1,7 +1,5 @@
 """The second rule of `gate.py`: no new version stops a running job, or a healthy server that the job needs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ..services.running_jobs import describe_run, is_used_by, runs_once, select_outdated_runs, select_runs

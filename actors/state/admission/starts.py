@@ -1,7 +1,5 @@
 """What additional replicas wait for. Only `gate.py` holds up a new version, but the admitted one has an order, too."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import chain
 

@@ -1,7 +1,5 @@
 """What a version can wait for, and the helpers that all rules of `gate.py` share."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from itertools import islice
 from typing import NamedTuple

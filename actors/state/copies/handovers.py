@@ -1,7 +1,5 @@
 """Applies the steps of a handover (`copies/handovers.py`)."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..tables.cluster_tables import ClusterTables, Handlers

@@ -1,7 +1,5 @@
 """Keeps the record of each pool in line with the services of its stack, and with the places of its volumes."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..specs.service import is_temporary, runtime_of

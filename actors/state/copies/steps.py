@@ -1,7 +1,5 @@
 """Applies what the leader and users decide about pools."""
 
-from __future__ import annotations
-
 from shlex import quote
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Applies commands about the certificates of domains."""
 
-from __future__ import annotations
-
 from ..tables.cluster_tables import ClusterTables, Handlers
 from ..values import commands as c
 from ..values.changes import Change

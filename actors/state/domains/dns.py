@@ -1,7 +1,5 @@
 """Applies commands about DNS zones, and about the addresses that their records get."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..tables.cluster_tables import ClusterTables, Handlers

@@ -4,8 +4,6 @@ currently locked out.
 A guard that the undone deployment had dropped is restored, because restoring it cannot let anybody in.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from ipaddress import ip_address
 from itertools import pairwise

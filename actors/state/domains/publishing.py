@@ -1,8 +1,6 @@
 """Checks for conflicts between published ports and domains. Each can belong to only one service, regardless of the
 nodes on which its replicas run."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from ..specs.service import HostPort, ServiceSpec, has_imposed_ports

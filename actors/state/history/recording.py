@@ -1,8 +1,6 @@
 """Adds events to the history, as part of the log entry that causes them. What is recorded is part of the replicated
 state, so changing it for existing kinds of events needs new rules."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

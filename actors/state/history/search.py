@@ -1,7 +1,5 @@
 """Finds events in the history: since a time, and about a service, stack or host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Applies commands about nodes: adding, removing, new addresses, reachability, and settings."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..rules import Rules

@@ -1,7 +1,5 @@
 """The hosts of a cluster that runs in several processes, and the secrets with which others join."""
 
-from __future__ import annotations
-
 import msgspec
 from msgspec.structs import replace
 

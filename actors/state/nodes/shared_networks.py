@@ -4,8 +4,6 @@ Each network and each host has a number, from which all addresses follow. So eng
 without asking other hosts.
 """
 
-from __future__ import annotations
-
 from ipaddress import IPv4Network
 
 import msgspec

@@ -1,7 +1,5 @@
 """Turns the stored targets of rollbacks into the first releases. No service changes."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..releases.differences import list_differences

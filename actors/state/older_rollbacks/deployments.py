@@ -5,8 +5,6 @@ after it has failed, the earlier target stays. A service that has never worked o
 A rollback is on trial, too: only after its success can a second one undo it.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 
 from msgspec.structs import replace

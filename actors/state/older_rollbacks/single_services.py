@@ -1,7 +1,5 @@
 """Returns a service to its previous spec, or to a numbered one."""
 
-from __future__ import annotations
-
 from ..domains.kept_guards import keep_guards_since
 from ..domains.publishing import check_ports
 from ..rules import Rules

@@ -1,8 +1,6 @@
 """Wraps the commands that change stacks, and updates their rollback targets. A refused command leaves the targets
 unchanged."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..services import commands as service_commands, image_lookups, removals, stacks

@@ -1,7 +1,5 @@
 """Questions about tokens, logins of registries, and what belongs to whom."""
 
-from __future__ import annotations
-
 from ..access import owners
 from ..access.holdings import Holding
 from ..tables.cluster_tables import ClusterTables

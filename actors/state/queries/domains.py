@@ -1,7 +1,5 @@
 """Questions about domains and their certificates."""
 
-from __future__ import annotations
-
 from ..specs.domains import PortClaim, Site
 from ..tables.cluster_tables import ClusterTables
 from ..values.certificates import CertificateRecord

@@ -1,7 +1,5 @@
 """The numbers of replicas and nodes, for monitoring."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING, NamedTuple, TypedDict
 
 from ..values.task_states import TaskState

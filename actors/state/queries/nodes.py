@@ -1,7 +1,5 @@
 """Questions about nodes and their load."""
 
-from __future__ import annotations
-
 from ..specs.service import wanted_runtime
 from ..tables import exit_history
 from ..tables.databases import DatabaseTable, UpgradeTable

@@ -4,8 +4,6 @@ The result of a service call records such a sentence. With `is_recorded`, it mus
 Raftyard, so it ignores the room that is reserved for other services.
 """
 
-from __future__ import annotations
-
 from ...causes import delays
 from ...causes.delays import Delay, NodeCounts
 from ...causes.excerpts import find_error_line

@@ -1,7 +1,5 @@
 """Queries about the replicated state as a whole. Queries about one subject are in the file named after it."""
 
-from __future__ import annotations
-
 from ..nodes.hosts import Hosts
 from ..services import jobs, nested, outcomes, removals, temporary
 from ..services.commands import fault_of_request

@@ -1,7 +1,5 @@
 """Questions about services and stacks."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Sequence
 from itertools import islice

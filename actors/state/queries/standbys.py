@@ -1,8 +1,6 @@
 """Why members of a database with standbys do not run. The rules about volumes do not explain that, because each member
 has its own host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 from ...causes.delays import Filter, MembersMove, NodeAway, NodeUnsuitable, NoOtherHost, Unsuitable

@@ -1,7 +1,5 @@
 """Questions about tasks."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ...causes.kinds import Cause

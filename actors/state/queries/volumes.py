@@ -1,7 +1,5 @@
 """Questions about volumes and their backups."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ..copies.survey import Survey, survey_pool

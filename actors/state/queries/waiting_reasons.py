@@ -4,8 +4,6 @@ Pending replicas are held back by another service, their data or their restart, 
 adds the reason of each node, which is the first filter in `state/tables/node_filters.py` that it fails.
 """
 
-from __future__ import annotations
-
 import math
 from typing import TYPE_CHECKING
 

@@ -1,8 +1,6 @@
 """Which volumes are backed up before a release, and which backups undo it. The log only gets the results, so this file
 can change without new log rules."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from itertools import takewhile
 

@@ -8,8 +8,6 @@ If a backup fails, the wait ends, but its services keep `awaits_backup`. The nex
 another attempt, unless it skips the backups. A job that has failed without a backup waits likewise.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -12,8 +12,6 @@ The leader calls `choose_rollback` when somebody asks, through whatever interfac
 file and `plans.py` can change without new log rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from itertools import takewhile
 from typing import NamedTuple

@@ -14,8 +14,6 @@ A service that keeps running also outlasts the services with edited settings (`o
 file can change without new log rules.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping, Sequence
 from typing import Literal, NamedTuple

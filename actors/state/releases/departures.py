@@ -1,7 +1,5 @@
 """Applies the steps that `departure_choice.py` has chosen for a leaving service. Nothing is chosen here."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..domains.kept_guards import update_removed_guards

@@ -3,8 +3,6 @@
 Like `choice.py`, this file can change without new log rules.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from itertools import pairwise
 from typing import NamedTuple

@@ -1,8 +1,6 @@
 """Finds what two services of a stack cannot have at the same time. It is only used for decisions made before a command
 enters the log."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from ipaddress import ip_network

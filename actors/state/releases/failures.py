@@ -4,8 +4,6 @@ A version can succeed on a retry. If that took a later release, such as the repa
 stay failed, or a rollback would bring the broken database back.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ Log entries depend on this file, so changing its results needs new rules. To imp
 extend the result in `plans.py` or `choice.py`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from msgspec.structs import replace

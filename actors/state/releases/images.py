@@ -1,8 +1,6 @@
 """Lists the images that hosts keep so that a rollback gets the exact image of its version, and the builds that
 rollbacks have undone."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from itertools import pairwise
 from typing import TYPE_CHECKING

@@ -4,8 +4,6 @@ That is stricter than `Timeline.judge_release`, by which rollbacks choose: a nig
 reason to go further back.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from ..services.starts.first_starts import is_database_starting

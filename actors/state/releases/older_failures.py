@@ -4,8 +4,6 @@ The outcome of a release follows from its versions, and a version can succeed on
 database, a rollback to the release would bring the broken database back.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..rules import Rules

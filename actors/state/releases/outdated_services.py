@@ -5,8 +5,6 @@ backend has to stay until the proxy has restarted. Only the client can see files
 (`raftyard/projects/edited_settings.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 
 from ..specs.service import ServiceSpec, is_same_template

@@ -1,8 +1,6 @@
 """Makes a command of the versions that `choice.py` has selected, and adds what a rollback keeps: guards, the number of
 replicas, ties, copies and major upgrades."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from typing import NamedTuple
 

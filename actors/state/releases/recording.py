@@ -5,8 +5,6 @@ release. Restarts, scaling, stops and removals change neither, so they need no r
 changes a number of replicas is a release too, although the service keeps its version.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..rules import Rules

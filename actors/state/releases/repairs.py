@@ -4,8 +4,6 @@ A later release counts as working if what it has changed works, even while such 
 this file can change without new log rules.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ..tables.services import Service, list_with_dependencies

@@ -1,7 +1,5 @@
 """Applies a rollback. Its target was chosen before it entered the log, so it is only checked, like a deployment."""
 
-from __future__ import annotations
-
 from ..access import owners
 from ..access.ownership import check_owner
 from ..domains.kept_guards import update_removed_guards

@@ -1,7 +1,5 @@
 """Forgets old releases, and the versions of services that have expired."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..access.domain_guards import guards_of

@@ -1,8 +1,6 @@
 """The `pre_start` steps that go with a version of a service. They build on each other, so a rollback takes all of them
 from the same release."""
 
-from __future__ import annotations
-
 from itertools import groupby
 
 from ..tables.releases import ReleaseHistory

@@ -4,8 +4,6 @@ A front door records it before it answers (`rollouts/recorded_verdicts.py`), so 
 releases and the choice of a rollback agree. Once a newer release has arrived, the verdict is final.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..tables.cluster_tables import ClusterTables, Handlers

@@ -1,7 +1,5 @@
 """Says what a release or a rollback changes. The only values that appear are the names of images."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 
 from ..tables.releases import ReleaseHistory

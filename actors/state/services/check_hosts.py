@@ -1,7 +1,5 @@
 """The domains that HTTP health checks send as `Host`, because Django and Rails refuse other names."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..tables.services import Service

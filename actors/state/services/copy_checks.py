@@ -1,7 +1,5 @@
 """Prevents changes with which the volumes of a stack could not be copied together."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

@@ -3,8 +3,6 @@
 Members do not need to know the time or time zones to agree on this, because the leader reports which times have come.
 """
 
-from __future__ import annotations
-
 from shlex import quote
 
 import msgspec

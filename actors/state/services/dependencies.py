@@ -1,7 +1,5 @@
 """The conditions of `depends_on`, as met by any version of a service. `admission/` decides who waits for them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..rules import Rules

@@ -1,7 +1,5 @@
 """Restarts services after one that they depend on was updated or restarted, as `restart: true` does in Compose."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ..tables.cluster_tables import ClusterTables

@@ -6,8 +6,6 @@ the release's fault. A crash is only excused if something points to the host, be
 exposed to visitors twice.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

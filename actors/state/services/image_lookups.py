@@ -6,8 +6,6 @@ gives all nodes the same answer. If only the machines' local images are checked,
 newer image.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

@@ -1,7 +1,5 @@
 """Jobs: their time limit and their retries."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..rules import Rules

@@ -3,8 +3,6 @@
 An engine cannot change the addresses of a network that is in use, and services that swap ports wait for each other.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..rules import Rules

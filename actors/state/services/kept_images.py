@@ -8,8 +8,6 @@ A build is kept in the same way, starting with its deployment, because a cron jo
 until the tag refers to a later build.
 """
 
-from __future__ import annotations
-
 from ..rules import Rules
 from ..specs.service import ServiceSpec
 from ..tables.cluster_tables import ClusterTables

@@ -4,8 +4,6 @@ Only the existence of the tasks is agreed on here. A task that is no longer need
 agent of its node reports that the cluster has released it, because it may still be needed for a majority.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

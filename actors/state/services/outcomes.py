@@ -8,8 +8,6 @@ have kept crashing since its start.
 A version that has nothing to run holds nothing up, and a rollback can return to it. It is judged once it runs.
 """
 
-from __future__ import annotations
-
 import math
 from statistics import median_low
 

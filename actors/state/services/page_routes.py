@@ -1,7 +1,5 @@
 """Tells hosts which redirects they may follow when they request a site's pages (`ingress/ports/page_request.py`)."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..specs.domains import address_of, port_of

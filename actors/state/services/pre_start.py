@@ -5,8 +5,6 @@ renewed together, whichever of them has changed. And if they share data, the old
 starts (`admission/gate.py`), as soon as their hosts have all new images (`leader/services/image_preparation.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..specs.service import ServiceSpec

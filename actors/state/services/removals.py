@@ -4,8 +4,6 @@ Anonymous volumes are named after the number of their service. A service that re
 them where the log still places them. Engines delete them once the record has expired (`replicas/volumes/unused.py`).
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..domains.kept_guards import spec_before_release

@@ -1,7 +1,5 @@
 """Records how the replicas of services are replaced, as the leader has decided (`scheduling/replacement.py`)."""
 
-from __future__ import annotations
-
 from ..tables.cluster_tables import ClusterTables
 from ..values.changes import Change
 from ..values.commands import RecordReplacements

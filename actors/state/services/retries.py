@@ -1,7 +1,5 @@
 """A deployment tries again what has failed, even if the spec is the same: its cause may have been fixed since."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..rules import Rules

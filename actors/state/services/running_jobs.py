@@ -1,8 +1,6 @@
 """The runs of jobs. A job that has started may be a migration, so no update or restart interrupts it
 (`admission/gate.py`), and one that leaves the file is removed after its run. See `docs/decisions/interruptions.md`."""
 
-from __future__ import annotations
-
 from shlex import quote
 
 from ..rules import Rules

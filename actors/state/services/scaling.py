@@ -1,7 +1,5 @@
 """The number of replicas of an autoscaled service, which starts as the user's number and then follows its usage."""
 
-from __future__ import annotations
-
 from ..tables.cluster_tables import ClusterTables
 from ..values import commands as c
 from ..values.changes import Change

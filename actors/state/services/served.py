@@ -5,8 +5,6 @@ A version has served once its update is complete, and a job once it has complete
 no update, so it counts unless it is failing, or is held back by a job or a failure.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import TYPE_CHECKING
 

@@ -9,8 +9,6 @@ leader's host finds it out (`frontdoor/services/release_checks.py`), and deletes
     retried     the service is deployed or restarted   not worked yet   waits
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 from ..tables.cluster_tables import ClusterTables

@@ -1,8 +1,6 @@
 """Restarts replicas without an update, so that the service keeps its version: a single replica, or all replicas of a
 service whose new version waits."""
 
-from __future__ import annotations
-
 from shlex import quote
 
 from ..tables import restarts

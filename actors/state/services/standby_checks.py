@@ -1,7 +1,5 @@
 """Refuses deployments that would break the guarantees of a database with standbys."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 from shlex import quote
 

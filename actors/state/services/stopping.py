@@ -1,7 +1,5 @@
 """Stops and starts services of any mode. A stopped service keeps its spec, its version and its data."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

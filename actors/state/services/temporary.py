@@ -1,8 +1,6 @@
 """Services that run a single command for a user. Each has one replica, which is set up like another service's replicas,
 but serves no clients."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..access import admin_changes, owners

@@ -4,8 +4,6 @@ Two services of a stack share a volume if the user has given it to both at the s
 tell: after a volume has passed from one service to another, a rollback of the first one would look like sharing.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Sequence
 from functools import cached_property

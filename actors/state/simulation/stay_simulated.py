@@ -4,8 +4,6 @@ restarts or deploys them.
 Otherwise, everything that was tried out would start for real as soon as the server is started with a runtime.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..rules import Rules

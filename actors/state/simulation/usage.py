@@ -4,8 +4,6 @@ The leader tells agents how many replicas share the demand and for how long it h
 (`leader/services/usage_rounds.py`). The agents answer with the usage of their own replicas (`replicas/usage.py`).
 """
 
-from __future__ import annotations
-
 from ..specs.service import DemandStep, Simulated
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service

@@ -1,7 +1,5 @@
 """How the data of a service's volumes is backed up, with restic, and what happens if it is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from hashlib import sha256
 from typing import Annotated

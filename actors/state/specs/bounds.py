@@ -3,8 +3,6 @@
 `parsing/` checks them in what users send, and /openapi.json contains them. What the log contains is not checked.
 """
 
-from __future__ import annotations
-
 from typing import Annotated
 
 import msgspec

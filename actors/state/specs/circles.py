@@ -1,7 +1,5 @@
 """Finds services that wait for each other, and describes them."""
 
-from __future__ import annotations
-
 import itertools
 from collections.abc import Callable, Iterable, Sequence
 

@@ -5,8 +5,6 @@ and `not in`. Comparisons ignore case. A missing label is an empty text, which i
 larger than anything. `node.ip` is compared with an address or a subnet.
 """
 
-from __future__ import annotations
-
 import re
 import string
 from collections.abc import Callable, Mapping

@@ -5,8 +5,6 @@ into commands. A hidden credential can be sent back, and then keeps its value. S
 what log entries mean, and a change needs new rules (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from functools import lru_cache

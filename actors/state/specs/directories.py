@@ -1,7 +1,5 @@
 """Directories of a host that contain the data of replicas. Each counts as a volume, whose name is its path."""
 
-from __future__ import annotations
-
 from .containers import Mount
 
 # These lists decide what log entries mean, so a change needs new rules (`state/rules.py`).

@@ -4,8 +4,6 @@ The front door finds such ports, and marks them in `placement.guarded` (`frontdo
 functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from .direct_ports import is_local

@@ -1,7 +1,5 @@
 """How the networks of a service limit its published ports under Docker: they bind them to an address, or close them."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from ipaddress import ip_address
 

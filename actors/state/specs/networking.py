@@ -4,8 +4,6 @@ Other stacks have no such record. It outlasts the services, so that no port is n
 again. These functions decide what log entries mean, so a change needs new rules (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 import msgspec

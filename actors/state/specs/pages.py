@@ -1,7 +1,5 @@
 """Selects the pages that hosts request from the versions of a site: its `check_pages`, or else its front page."""
 
-from __future__ import annotations
-
 from .domains import address_of, find_route, port_of
 from .service import Domain, HostPort, Page, ServiceSpec
 

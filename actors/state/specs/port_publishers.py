@@ -10,8 +10,6 @@ Deployments, patches, rollbacks and plans all call `assign_publishers`. It decid
 needs new rules (`state/rules.py`). `docs/decisions/docker-networks.md` has the reasons.
 """
 
-from __future__ import annotations
-
 from typing import Literal, NamedTuple
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ They make no difference to a replica that runs, so changing them replaces none. 
 mean, so a change needs new rules (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from msgspec.structs import replace

@@ -4,8 +4,6 @@ These settings also decide whether a service keeps its tie (`ties.py`), so addin
 (`state/rules.py`).
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from hashlib import sha256
 

@@ -8,8 +8,6 @@ These functions work on specs as JSON. A path has neither the positions in lists
 dependencies: `volumes.target`, `networks.*.aliases`.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any
 

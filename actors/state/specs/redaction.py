@@ -1,7 +1,5 @@
 """Hides a spec's secrets and credentials in responses, and restores them when a client sends the spec back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from itertools import accumulate
 from typing import Any

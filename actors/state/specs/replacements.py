@@ -1,7 +1,5 @@
 """How the replicas of a service are replaced. `scheduling/replacement.py` decides it, and the log records it."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -1,7 +1,5 @@
 """Recognizes URLs that are credentials themselves: whoever knows the address of a webhook can post to it."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,8 +1,6 @@
 """Finds the secrets of services, so that they can be removed from texts that leave the cluster: a replica may have
 written its own password."""
 
-from __future__ import annotations
-
 import re
 from base64 import b64decode
 from collections.abc import Iterable, Iterator

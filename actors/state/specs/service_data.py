@@ -5,8 +5,6 @@ may grow, so no log entry may depend on the description. Where replicas have to 
 `volumes.py` answers.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

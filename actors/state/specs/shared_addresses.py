@@ -1,7 +1,5 @@
 """Decides which service gets the clients when a leaving service and its successor share a domain or proxied port."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from typing import NamedTuple
 

@@ -5,8 +5,6 @@ functions decide what log entries mean, so a change needs new rules (`state/rule
 `docs/decisions/docker-networks.md` has the reasons.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable, Mapping
 
 from msgspec.structs import replace

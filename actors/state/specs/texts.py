@@ -1,7 +1,5 @@
 """The texts of a spec that may contain credentials. Whatever hides, restores or collects credentials uses this list."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 from typing import Literal, NamedTuple
 

@@ -6,8 +6,6 @@ versions stopped at 256, so the digests of running replicas include a stated `mo
 objects of their own, which are equal to their numbers and are encoded like them.
 """
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 

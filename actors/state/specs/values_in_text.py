@@ -4,8 +4,6 @@ An engine quotes the command that it cannot start, and a failing check may repea
 same reasons, so ordinary words, paths and addresses stay, without which these would explain nothing.
 """
 
-from __future__ import annotations
-
 import re
 from functools import lru_cache
 

@@ -10,8 +10,6 @@ A writable directory of a host counts as a volume, too (`directories.py`).
 Every node has its own volumes for global services. Volumes in a network are the same everywhere.
 """
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import msgspec

@@ -4,8 +4,6 @@ A temporary service, the successor, builds a complete group on a new volume. One
 database. Until that entry, the old group has every commit and the new one has no clients, so failing is always safe.
 """
 
-from __future__ import annotations
-
 from shlex import quote
 
 from msgspec.structs import replace

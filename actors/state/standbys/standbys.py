@@ -6,8 +6,6 @@ host is known to have lost its disk, the setting cannot be removed until there i
 noticed yet is treated as if it had happened after the removal.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..specs.volumes import Volume

@@ -1,7 +1,5 @@
 """The volumes and specs that a major upgrade of a database needs."""
 
-from __future__ import annotations
-
 import re
 from itertools import count
 

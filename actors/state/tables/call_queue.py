@@ -1,8 +1,6 @@
 """The queue of service calls, which are executed one at a time, merged while they wait, and stored when they are
 complete."""
 
-from __future__ import annotations
-
 from collections import OrderedDict
 
 import msgspec
@@ -47,7 +45,7 @@ class QueuedCall(msgspec.Struct, kw_only=True, array_like=True):
             return True
         try:
             return bool(msgspec.json.decode(self.call.body) == msgspec.json.decode(call.body))
-        except (msgspec.DecodeError, UnicodeDecodeError):
+        except msgspec.DecodeError, UnicodeDecodeError:
             return False
 
     def names(self) -> frozenset[str]:

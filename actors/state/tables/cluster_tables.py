@@ -4,8 +4,6 @@ A task uses the resources of its node from its assignment until it is no longer 
 is not a task, but a slot that the next plan fills.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the source of a one-off command would be if it were deployed, so that the checks of deployments apply."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..specs.service import ServiceSpec, is_temporary

@@ -1,7 +1,5 @@
 """The databases with standbys, and their major upgrades."""
 
-from __future__ import annotations
-
 from ..values.major_upgrades import Upgrade
 from ..values.standbys import Database
 

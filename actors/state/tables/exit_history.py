@@ -1,7 +1,5 @@
 """The last tasks of each slot that have ended by themselves: where they ran, and how they ended."""
 
-from __future__ import annotations
-
 import msgspec
 import numpy as np
 

@@ -5,8 +5,6 @@ name devices, but only their number and share (`Needs.gpus`). The plan selects t
 name them. Tasks without GPUs therefore cost nothing extra, and devices are counted like all other resources.
 """
 
-from __future__ import annotations
-
 import msgspec
 import numpy as np
 import numpy.typing as npt

@@ -1,7 +1,5 @@
 """Stores the history in sections with separate limits, so that a crashing replica cannot displace who changed what."""
 
-from __future__ import annotations
-
 from bisect import bisect_left
 from collections.abc import Sequence
 

@@ -1,7 +1,5 @@
 """Carries the kept settings of services (`specs/kept_settings.py`) over when they are deployed or rolled back."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..rules import Rules

@@ -1,7 +1,5 @@
 """Collects what the state knows about the ports and networks of a stack."""
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from msgspec.structs import replace

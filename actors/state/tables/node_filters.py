@@ -4,8 +4,6 @@ Ready, runtime, resources, GPUs, constraints, platform, host ports, maximum repl
 excludes a node is the reason.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """The nodes of a cluster with the resources in use, one row for each in the order in which they joined."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import msgspec

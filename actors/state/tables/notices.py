@@ -1,7 +1,5 @@
 """What nodes report about replicas that have not ended: an image that cannot be pulled, a broken health check."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ...causes.delays import Noticed

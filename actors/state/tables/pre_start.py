@@ -1,7 +1,5 @@
 """Finds the `pre_start` steps of services (`state/services/pre_start.py`)."""
 
-from __future__ import annotations
-
 from ..specs.volumes import is_written_alone
 from .services import Service, ServiceTable, list_jobs
 

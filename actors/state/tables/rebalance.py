@@ -1,7 +1,5 @@
 """The moves of a rebalance in the state: what moves where, and the progress (`state/tasks/rebalancing.py`)."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

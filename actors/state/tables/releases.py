@@ -1,8 +1,6 @@
 """The releases of all stacks. A service outside of a stack has its own releases, which are numbered like its
 versions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Sequence
 
 import msgspec

@@ -4,8 +4,6 @@ Otherwise a replica that fails once in a full cluster would lose its place to a 
 with a higher priority may use the room. Devices are not kept, and neither is room to which the replica cannot return.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Retries the replicas that a node refused as soon as it restarts, because its settings may allow them now."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..rules import Rules

@@ -4,8 +4,6 @@ There is one row per slot, stored with the service as bytes, so that a new leade
 previous one stopped.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 import numpy as np

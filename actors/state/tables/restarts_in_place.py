@@ -4,8 +4,6 @@ Such a restart is an ordinary update to a new version of the template. Hosts are
 it can use each other's containers (`replicas/engine/kept_containers.py`).
 """
 
-from __future__ import annotations
-
 from ..specs.volumes import of_slot
 from ..values.like_compose import KeptSlot
 from . import exit_history

@@ -5,8 +5,6 @@ last container stays until the slot runs again, the service no longer needs the 
 `replicas/engine/kept_containers.py` is the host's part.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..rules import Rules

@@ -4,8 +4,6 @@ share its volumes and ports. That includes the replicas of a removed service wit
 The plan assigns the node immediately, so that the room is reserved. The node receives the assignment later.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..values.task_states import TaskState

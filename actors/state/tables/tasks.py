@@ -13,8 +13,6 @@ Rules do not need to know the columns. The table returns `Tasks`, which are narr
         print(task.slot, task.node)
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from itertools import pairwise
 from typing import Any, NamedTuple

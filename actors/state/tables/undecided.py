@@ -4,8 +4,6 @@ services.
 This is a cache, and not part of the replicated state. After a restart, it lists every service.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 Facts = tuple[object, ...]

@@ -6,8 +6,6 @@ next one may have received its state as a snapshot, which only contains the effe
 remain in the state, and in every snapshot, until the log confirms that they were reported.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Iterator, Sequence
 

@@ -4,8 +4,6 @@ The exception is a service with data that stops first. Once a newer version or i
 data, an older program could damage it. `Service.last_started` records which version has opened it.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from msgspec.structs import replace

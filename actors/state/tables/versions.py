@@ -3,8 +3,6 @@
 Every change to a service gets a new number, even a restart. `--to-version` refers to these numbers.
 """
 
-from __future__ import annotations
-
 from ..rules import Rules
 from ..specs.service import ServiceSpec, is_same_template
 from ..values.records import ServiceRecord

@@ -1,7 +1,5 @@
 """What the cluster knows about the backups of its volumes: the last ones, and what is being done."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable
 from typing import Literal

@@ -10,8 +10,6 @@ Until then, the data is where it was, and a move that fails or is cancelled has 
 restarts, the move returns to the first phase.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from shlex import quote
 from typing import Literal

@@ -1,7 +1,5 @@
 """Records where the data of volumes is, as replicas start, report and move."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Where the data of each volume is, and on which nodes its replicas can therefore start."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..specs.directories import is_directory, overlap

@@ -1,8 +1,6 @@
 """Information from agents besides the states of tasks: the runtimes of a node, the image that a name refers to, and
 why a replica has ended."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ...causes.memory import read_kill

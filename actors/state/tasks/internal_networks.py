@@ -4,8 +4,6 @@ A network is internal as long as the current spec of any service says so. What a
 its replicas can neither open the network during an update, nor close it again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 
 from ..specs.containers import name_in_stack

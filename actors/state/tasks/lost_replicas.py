@@ -4,8 +4,6 @@ Processing the services one by one would cost as much for one replica as for a t
 replicas of hundreds of services. The result is the same as from `plan_execution.py`, in the same order.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Applies plans: tasks stop, are replaced and start, as far as the state still allows it."""
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 import numpy as np

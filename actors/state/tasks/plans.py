@@ -1,7 +1,5 @@
 """Decodes a plan, and validates it before anything is changed."""
 
-from __future__ import annotations
-
 import msgspec
 import numpy as np
 

@@ -5,8 +5,6 @@ started, or have to be dropped. A leader can therefore be lost at any point. A m
 one in its slot, in one log entry. It is complete when the new task runs.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from ...causes.delays import FilterKind

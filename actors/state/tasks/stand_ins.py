@@ -5,8 +5,6 @@ so that a returning host does not stop a healthy replica in favour of one that i
 desired state is ORPHANED. It stays in the assignments of its node, but counts neither as a replica nor as load.
 """
 
-from __future__ import annotations
-
 from typing import TYPE_CHECKING
 
 from ..rules import Rules

@@ -2,8 +2,6 @@
 
 A task that has ended by itself is recorded, counts against an update, and gets a time for its restart."""
 
-from __future__ import annotations
-
 from collections import Counter
 
 import msgspec

@@ -1,7 +1,5 @@
 """The certificates of domains, with their keys. Only cluster 0 has any."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

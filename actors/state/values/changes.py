@@ -1,7 +1,5 @@
 """The effects of one command, collected while it is applied."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..rules import Rules

@@ -1,7 +1,5 @@
 """What cluster 0 knows about the backups of all clusters' state."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..specs.backups import Keep, VolumeBackup

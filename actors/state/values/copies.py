@@ -1,7 +1,5 @@
 """What a cluster agrees on about a stack with copies. `docs/decisions/copies.md` explains the protocol."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -3,8 +3,6 @@
 `state/releases/departure_choice.py` explains the design.
 """
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

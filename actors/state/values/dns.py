@@ -1,7 +1,5 @@
 """The DNS zones whose records the cluster manages, and where visitors reach its hosts. Only cluster 0 has these."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -1,7 +1,5 @@
 """The entries of a cluster's history, which outlasts restarts and elections (`docs/decisions/history.md`)."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -1,7 +1,5 @@
 """What a host needs to know to make a service's containers behave like Docker Compose's."""
 
-from __future__ import annotations
-
 import msgspec
 
 from ..specs.containers import Logging

@@ -1,7 +1,5 @@
 """What the log knows about the major upgrades of a database with standbys (docs/decisions/major-upgrades.md)."""
 
-from __future__ import annotations
-
 import re
 from typing import Literal
 

@@ -4,8 +4,6 @@ A resource has a name and an integer amount. `slots` is the first one and always
 of its needs (`state/tables/tasks.py`), so additional resources cost nothing if no service uses them.
 """
 
-from __future__ import annotations
-
 import msgspec
 
 from ..specs.service import ServiceSpec, has_imposed_ports

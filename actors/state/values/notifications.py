@@ -1,8 +1,6 @@
 """Who is notified of problems, which problems were reported to them, and what they have not received yet. Only cluster
 0 has any of this."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

@@ -9,8 +9,6 @@ written in Python, then take several times as long as the methods and operators 
 `np.arange`, `take` and `sort`, release the interpreter however short the array is, which costs two thread switches.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import numpy as np

@@ -1,7 +1,5 @@
 """To which stack a volume or network belongs."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -1,7 +1,5 @@
 """The logins with which all hosts pull images. Only cluster 0 has any."""
 
-from __future__ import annotations
-
 import msgspec
 
 DOCKER_HUB = "docker.io"

@@ -1,7 +1,5 @@
 """What the state records of releases, and of the versions of services that they consist of."""
 
-from __future__ import annotations
-
 from typing import Literal
 
 import msgspec

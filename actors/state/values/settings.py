@@ -1,7 +1,5 @@
 """Cluster-wide settings."""
 
-from __future__ import annotations
-
 import msgspec
 
 PRIORITY_GAP = 10

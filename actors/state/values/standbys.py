@@ -7,8 +7,6 @@ acknowledged commit, and because they leave the former primary without a standby
 depend on clocks: timeouts only decide when to try. docs/decisions/standbys.md has the reasons.
 """
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Literal, TypeVar
 

@@ -1,7 +1,5 @@
 """The states of a task: SwarmKit's fourteen states with their numbers. A task only moves to a higher one."""
 
-from __future__ import annotations
-
 from enum import IntEnum
 
 

@@ -1,7 +1,5 @@
 """The backups of volumes as commands and engines describe them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 from typing import Literal
 

@@ -1,7 +1,5 @@
 """Describes which services may write to the same volume or directory (`state/services/volume_sharing.py`)."""
 
-from __future__ import annotations
-
 import msgspec
 
 

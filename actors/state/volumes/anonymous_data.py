@@ -4,8 +4,6 @@ A backup contains the anonymous volumes below its volume (`backup_users.py`), an
 Only files that no backup has may tie a service to a lost host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from posixpath import normpath
 from typing import TYPE_CHECKING

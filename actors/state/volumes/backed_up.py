@@ -1,7 +1,5 @@
 """Finds the volumes that have backup settings."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ..specs.backups import VolumeBackup

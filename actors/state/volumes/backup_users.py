@@ -1,7 +1,5 @@
 """What a backup has to know of the services that use its volume. None of this is used in `apply`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

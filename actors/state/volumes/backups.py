@@ -1,7 +1,5 @@
 """Records the backups of volumes: what engines should do, and what they have done."""
 
-from __future__ import annotations
-
 from shlex import quote
 
 import msgspec

@@ -1,7 +1,5 @@
 """Applies commands about the copies of a volume: which one is used, and which are deleted."""
 
-from __future__ import annotations
-
 from shlex import quote
 
 import msgspec

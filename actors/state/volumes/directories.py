@@ -4,8 +4,6 @@ Engines list their volumes by themselves, but have to be asked for directories. 
 Once the first one starts, the log has the place of the data, as for any volume, and nobody is asked any more.
 """
 
-from __future__ import annotations
-
 from ..specs.directories import is_directory
 from ..specs.volumes import LOST
 from ..tables.cluster_tables import ClusterTables, Handlers

@@ -1,7 +1,5 @@
 """Decides which volume leaves a draining node next, and where it goes, if the user has asked to move volumes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import TYPE_CHECKING
 

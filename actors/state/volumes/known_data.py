@@ -4,8 +4,6 @@ Hosts look for these volumes before each start (`replicas/volumes/vanished.py`).
 instead (`missing_data.py`), and a member of a database with standbys copies its data from the others.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...causes.kinds import VolumeVanished

@@ -7,8 +7,6 @@ If a volume is new to this cluster, files in it do not prove that it has data: a
 `.gitkeep`. Such a volume therefore waits, too, unless its service already runs.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..rules import Rules

@@ -1,8 +1,6 @@
 """Determines which volumes have to move together, and whether the replicas that use them could run on another
 engine."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator
 from typing import TYPE_CHECKING
 

@@ -1,7 +1,5 @@
 """Applies commands about moving volumes. A replica never starts before all of its data has arrived."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from shlex import quote
 from typing import TYPE_CHECKING

@@ -5,8 +5,6 @@ assignments, and its replicas have the ranks that it knows. Only the highest ran
 of a database with standbys. A rank outlives its service, because a host without a server keeps repeating what it knew.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ..rules import Rules

@@ -5,8 +5,6 @@ failed. Engines replace data only once all of the backup has arrived, so after a
 they had.
 """
 
-from __future__ import annotations
-
 from shlex import quote
 from typing import TYPE_CHECKING
 

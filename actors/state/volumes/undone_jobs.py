@@ -4,8 +4,6 @@ Ages are compared on the cluster clock, which may lose time but never gains any.
 again.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection
 
 from ..rules import Rules

@@ -1,7 +1,5 @@
 """Notices loops that poll a queue, an event or a future without ever waiting or reading a clock."""
 
-from __future__ import annotations
-
 import queue
 import sys
 from concurrent.futures import Future

@@ -1,7 +1,5 @@
 """Decides whether a call comes from the program under test, or from pytest, the standard library or Raftyard."""
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from types import FrameType

@@ -7,8 +7,6 @@ these moments, it has to find the originals, or Python crashes.
 freezegun stores the clocks when it is imported, and puts them back after each freeze, even once the system has closed.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable, Sequence
 from functools import wraps

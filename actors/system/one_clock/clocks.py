@@ -1,7 +1,5 @@
 """The functions of `time`, and the random numbers that a program reads."""
 
-from __future__ import annotations
-
 import random
 import sys
 import time

@@ -4,8 +4,6 @@ They are replaced inside the real classes. A subclass in their place would be a 
 and `type(value) is datetime`, and libraries that are imported meanwhile would register it permanently.
 """
 
-from __future__ import annotations
-
 import datetime as datetime_module
 from datetime import UTC, date, datetime, tzinfo
 from typing import Any

@@ -1,7 +1,5 @@
 """Locks and simple queues for which a program can wait in virtual time. The originals are written in C."""
 
-from __future__ import annotations
-
 import queue
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Warns of what a program does outside of virtual time, where its tests could pass by mistake."""
 
-from __future__ import annotations
-
 import warnings
 from types import FrameType
 

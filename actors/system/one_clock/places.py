@@ -1,7 +1,5 @@
 """Places that `setattr` cannot change. Each has the attribute `value`, so that it can own a `Replacement`."""
 
-from __future__ import annotations
-
 import gc
 from collections.abc import Callable
 from functools import partial
@@ -18,7 +16,7 @@ class _Place:
     def value(self) -> object:
         try:
             return self._read()
-        except (LookupError, ValueError):  # The program has deleted the item or the variable.
+        except LookupError, ValueError:  # The program has deleted the item or the variable.
             return None
 
     @value.setter

@@ -6,8 +6,6 @@ up to a virtual second. A loop that is still running then counts as polling: its
 takes only seconds.
 """
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import partial

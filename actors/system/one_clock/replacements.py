@@ -1,7 +1,5 @@
 """Replaces parts of the standard library for a system, also where the program has imported them by name."""
 
-from __future__ import annotations
-
 import sys
 from types import ModuleType
 

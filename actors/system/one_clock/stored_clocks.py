@@ -5,8 +5,6 @@ collector who holds them. It does not matter whose object that is, because a rep
 calls.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from collections.abc import Iterable, Iterator

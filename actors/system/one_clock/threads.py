@@ -1,7 +1,5 @@
 """Starts and joins the threads of a program, including its timers and the workers of its pools."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from functools import wraps

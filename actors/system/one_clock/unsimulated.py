@@ -1,7 +1,5 @@
 """Warns of event loops, processes and the times of files, which always keep the real clock."""
 
-from __future__ import annotations
-
 import os
 import sys
 from functools import wraps

@@ -1,8 +1,6 @@
 """Keeps a system running while its test is blocked in real time. The test may be waiting for something that only the
 system can provide: a lock that an actor holds, or the answer of a server in a simulated thread."""
 
-from __future__ import annotations
-
 import _thread
 import sys
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """`raftyard logs`: the output of replicas, services or a whole stack."""
 
-from __future__ import annotations
-
 import heapq
 import os
 import sys

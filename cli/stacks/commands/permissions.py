@@ -1,7 +1,5 @@
 """`raftyard permission`: what single stacks may use on a host."""
 
-from __future__ import annotations
-
 import os
 
 import click

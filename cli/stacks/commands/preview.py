@@ -1,7 +1,5 @@
 """Shows what a deployment would do, for `--dry-run` and `raftyard plan`. Nothing is built, granted or changed."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from typing import Any

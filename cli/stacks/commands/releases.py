@@ -1,7 +1,5 @@
 """`raftyard releases`: the last releases of a stack, and their outcomes."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from shlex import quote
 from typing import TYPE_CHECKING

@@ -1,7 +1,5 @@
 """`raftyard rollback` and `stack rollback`: return a stack, or single services, to an earlier release."""
 
-from __future__ import annotations
-
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted
@@ -87,7 +85,7 @@ def _is_stack(client: Client, name: str) -> bool:
     """Check for a stack that exists, or whose removal can be undone."""
     try:
         return bool(find_stack(client, name) or client.ask("GET", f"stacks/{name}/rollback"))
-    except (NotFound, NotPermitted):
+    except NotFound, NotPermitted:
         return False
 
 

@@ -1,7 +1,5 @@
 """`raftyard up`: deploy the project in the current directory, like `docker compose up -d`."""
 
-from __future__ import annotations
-
 import re
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Shows how far an upload is: in one line on a terminal, and from time to time in a log."""
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Reads the configuration and the layers of an image from the archive of `docker save`."""
 
-from __future__ import annotations
-
 import gzip
 import json
 import posixpath

@@ -1,7 +1,5 @@
 """Sends the layers of an image that the cluster lacks, in parts that can be repeated."""
 
-from __future__ import annotations
-
 from base64 import b64encode
 from collections.abc import Iterable, Iterator
 from functools import partial

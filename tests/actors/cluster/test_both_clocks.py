@@ -1,7 +1,5 @@
 """The same tests in virtual and in real time. In real time, they wait for conditions."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """The check at the end of random stories notices clusters that have not converged."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Random stories of a whole cluster keep every promise, and equal seeds tell equal stories."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

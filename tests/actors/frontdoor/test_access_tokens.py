@@ -1,7 +1,5 @@
 """Tokens with names: agreed on in cluster 0, valid at once, and never stored."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Invalid cluster IDs are refused, and clusters with damaged files do not prevent others from starting."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

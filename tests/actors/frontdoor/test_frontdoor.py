@@ -1,7 +1,5 @@
 """The parts of the front door: leader claims, links of removed nodes, full queues, and failed requests."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

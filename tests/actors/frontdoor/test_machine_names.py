@@ -1,7 +1,5 @@
 """A machine is found by any of its names, and sentences name its hostname first."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

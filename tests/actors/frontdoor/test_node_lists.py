@@ -1,7 +1,5 @@
 """What the status of nodes contains: voters, links, logs, and how old their load is."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

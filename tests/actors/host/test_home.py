@@ -1,7 +1,5 @@
 """The folder of a cluster: its nodes, how often they were started, and what happens if files are missing."""
 
-from __future__ import annotations
-
 import os
 import re
 import zlib

@@ -1,7 +1,5 @@
 """The Host runs the nodes of all clusters. It survives broken engines, and nodes survive a crash of the Host."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

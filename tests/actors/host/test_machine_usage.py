@@ -1,7 +1,5 @@
 """The CPU, memory and disk of a machine, from what Linux says."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The name by which the proxy knows a replica, which the request log and the status show."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 from wanted_replicas import wanted
 

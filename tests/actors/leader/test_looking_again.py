@@ -1,7 +1,5 @@
 """The control loop runs when there may be something to do, and rests after log entries that changed nothing."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

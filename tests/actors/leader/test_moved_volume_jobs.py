@@ -1,7 +1,5 @@
 """What the leader has engines do for a volume that moves."""
 
-from __future__ import annotations
-
 from still_leader import term_of
 
 from raftyard.actors.leader.copies.controller import Copies

@@ -1,7 +1,5 @@
 """When schedules are due: expressions, time zones, daylight saving time, and invalid schedules."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from random import Random
 

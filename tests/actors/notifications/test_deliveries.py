@@ -1,7 +1,5 @@
 """Messages arrive at real servers on this machine, and errors never contain the secrets of a URL."""
 
-from __future__ import annotations
-
 import json
 import socketserver
 from base64 import b64encode

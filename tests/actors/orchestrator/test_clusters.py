@@ -1,7 +1,5 @@
 """Several clusters: cluster 0's log records the others, and the orchestrator starts and stops them."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Further clusters on several hosts: distributed like cluster 0, so that no single host takes one with it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

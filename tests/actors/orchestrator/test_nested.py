@@ -1,7 +1,5 @@
 """Clusters in clusters: a service whose replicas are the nodes of another cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Nested clusters on virtual and on real time, in memory, on simulated disks and on disk."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -3,8 +3,6 @@
 RAFTYARD_SEED begins with that seed; RAFTYARD_CAMPAIGN=full tells many.
 """
 
-from __future__ import annotations
-
 import os
 from random import Random
 

@@ -1,7 +1,5 @@
 """A removed cluster leaves nothing running, whatever happens to its hosts meanwhile."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Hosts whose addresses in the log lead nowhere, as between private networks. All really listen on 127.0.0.1."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack, closing
 
 import pytest

@@ -1,7 +1,5 @@
 """A host that may not join is told why. All on loopback."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

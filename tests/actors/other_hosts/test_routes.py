@@ -1,7 +1,5 @@
 """Which addresses a host tries for another one."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

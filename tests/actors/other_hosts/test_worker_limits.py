@@ -1,7 +1,5 @@
 """Requests that hosts refuse from one that only runs replicas."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

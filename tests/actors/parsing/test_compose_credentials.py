@@ -1,7 +1,5 @@
 """The text of a Compose file without its credentials, in all the ways in which they can be written."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.parsing.compose.credentials import without_credentials

@@ -1,7 +1,5 @@
 """Which mounts of a Compose file are data of a host, and the settings that they can have."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Compose files that arrive as text: what they mean without a folder and an environment, and where mistakes are."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack

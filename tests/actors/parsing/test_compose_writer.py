@@ -1,7 +1,5 @@
 """Services that were deployed without a Compose file get one, and deploying it changes nothing."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack

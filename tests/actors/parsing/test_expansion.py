@@ -1,7 +1,5 @@
 """Limits apply to what a file becomes, however short it is."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.parsing.compose.document import read_stack

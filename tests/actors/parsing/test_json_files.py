@@ -1,7 +1,5 @@
 """Wherever YAML is read, so is all JSON."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """Domains as users write them: in specs, in Compose files, and as labels for Traefik."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

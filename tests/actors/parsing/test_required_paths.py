@@ -1,7 +1,5 @@
 """How volumes with `o: bind` and mounts with `create_host_path: false` are read, written and compared."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Labels for Traefik: a router gets its domain with all that guards it, or not at all."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

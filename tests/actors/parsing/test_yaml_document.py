@@ -1,7 +1,5 @@
 """YAML files: the meaning of values, the positions of mistakes, and limits for aliases."""
 
-from __future__ import annotations
-
 import pytest
 import yaml
 

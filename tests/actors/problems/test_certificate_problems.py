@@ -1,7 +1,5 @@
 """Which certificates are reported before they expire, and when."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 import pytest

@@ -1,7 +1,5 @@
 """When the counts of the proxies mean that one replica fails, and its siblings do not."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 import pytest

@@ -1,7 +1,5 @@
 """Networks that do not connect the hosts on which they have replicas."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 from raftyard.actors.problems.engines import EngineHealth, engine_problems

@@ -1,7 +1,5 @@
 """When problems begin and end, for the history."""
 
-from __future__ import annotations
-
 from raftyard.actors.problems.headline import health_of
 from raftyard.actors.problems.kinds import problem
 from raftyard.actors.problems.periods import ProblemPeriods

@@ -1,7 +1,5 @@
 """Replicas and reports as a connector receives them."""
 
-from __future__ import annotations
-
 import json
 import zlib
 from typing import Any

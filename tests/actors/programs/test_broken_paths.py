@@ -1,7 +1,5 @@
 """Which answers make a path count as broken."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.programs.proxy.broken_paths import MAX_KNOWN_PATHS, BrokenPath, BrokenPaths

@@ -1,7 +1,5 @@
 """The relay between WireGuard, which only has IPv4, and hosts with IPv6 addresses. All on loopback."""
 
-from __future__ import annotations
-
 import socket
 from contextlib import ExitStack
 from tempfile import TemporaryDirectory

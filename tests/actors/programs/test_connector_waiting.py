@@ -1,7 +1,5 @@
 """A connector sleeps until something changes, or is due."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The proxy answers the clients of domains in place of a replica that hangs up, also across hosts."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from pathlib import Path

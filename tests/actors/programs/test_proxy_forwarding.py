@@ -1,7 +1,5 @@
 """Two proxies on loopback, as those of two hosts: clients of one reach the replicas of the other."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import suppress
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The proxy's own loop, turned by hand: what happens at its limits."""
 
-from __future__ import annotations
-
 import select
 import socket
 from collections.abc import Iterator

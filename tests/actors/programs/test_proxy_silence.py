@@ -1,7 +1,5 @@
 """Hosts and replicas that stop answering. The loops of the proxies, and the rounds of probes, are turned by hand."""
 
-from __future__ import annotations
-
 import select
 import socket
 from collections.abc import Callable, Iterator

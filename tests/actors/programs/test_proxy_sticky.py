@@ -1,7 +1,5 @@
 """Visitors with sticky sessions, as HAProxy brings them to the proxies of two hosts on loopback."""
 
-from __future__ import annotations
-
 import re
 import select
 import socket

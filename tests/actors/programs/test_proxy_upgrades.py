@@ -1,7 +1,5 @@
 """What a new server does with the proxy of an earlier release, which has outlived its server."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """After a security update, the proxy hands over to a process with the new code."""
 
-from __future__ import annotations
-
 import shutil
 import socket
 import sys

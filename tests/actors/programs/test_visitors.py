@@ -1,7 +1,5 @@
 """How requests are told who sends them, byte by byte."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.programs.proxy.visitors import introduce

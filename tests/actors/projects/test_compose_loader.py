@@ -1,7 +1,5 @@
 """Compose files, read by Docker Compose itself and, where they are plain, by our own reader just the same."""
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

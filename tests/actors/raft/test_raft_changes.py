@@ -4,8 +4,6 @@ A change of one voter is simple; any other goes through a joint membership, in w
 together, and ends by itself. Whoever is demoted votes until then. Restates etcd's tables of confchange.
 """
 
-from __future__ import annotations
-
 from itertools import combinations, pairwise
 from typing import Any
 

@@ -4,8 +4,6 @@ After a failed sync nobody knows what is on the disk: the system may have marked
 and the next sync says that all is well.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import signal

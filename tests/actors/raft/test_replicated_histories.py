@@ -1,7 +1,5 @@
 """Histories of a replicated machine's clients, checked for linearizability, while links and members fail."""
 
-from __future__ import annotations
-
 import os
 
 import pytest

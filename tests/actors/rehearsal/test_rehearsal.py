@@ -1,7 +1,5 @@
 """Rehearsals on simulated hosts: their verdicts, their advice, and their agreement with plans and scenarios."""
 
-from __future__ import annotations
-
 import os
 import signal
 import sys

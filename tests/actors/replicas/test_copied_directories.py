@@ -1,7 +1,5 @@
 """Copies into directories of a host never delete what others have written, and files keep their owners."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, closing

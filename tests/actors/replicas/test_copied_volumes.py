@@ -1,7 +1,5 @@
 """An engine copies a volume to another one, while a service uses it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from random import Random

@@ -1,7 +1,5 @@
 """When the replicas of an engine are checked."""
 
-from __future__ import annotations
-
 from raftyard.actors.replicas.engine.health import HealthChecks
 from raftyard.actors.state.specs.containers import Healthcheck
 

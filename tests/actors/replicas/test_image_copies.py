@@ -1,7 +1,5 @@
 """A node with its own engine gets images that no registry has from the other engine of its host."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Which images a machine needs for its replicas, by what its engine answers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

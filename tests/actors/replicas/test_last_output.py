@@ -1,7 +1,5 @@
 """The last output of replicas that the engine has removed."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftyard.actors.messages import ReadOutput

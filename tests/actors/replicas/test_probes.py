@@ -1,7 +1,5 @@
 """HTTP health checks ask as a visitor, and still pass where only a request to the replica's address does."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer

@@ -1,7 +1,5 @@
 """What a replica prints about its secrets stays in its log."""
 
-from __future__ import annotations
-
 import pytest
 from engine_yard import EngineYard
 

@@ -1,7 +1,5 @@
 """What real replicas use reaches the leader, as the simulated ones' load does."""
 
-from __future__ import annotations
-
 import pytest
 from engine_yard import EngineYard
 

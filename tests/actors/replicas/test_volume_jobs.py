@@ -1,7 +1,5 @@
 """An engine carries out what the leader wants done with the data of volumes, and says how far it is."""
 
-from __future__ import annotations
-
 from collections.abc import Generator, Iterator
 from typing import Any
 

@@ -3,8 +3,6 @@
 `python member_processes.py ME LISTEN DATA MEMBER...` is one of them. It only uses names that 0.8.0 has, too.
 """
 
-from __future__ import annotations
-
 import json
 import socket
 import subprocess

@@ -1,7 +1,5 @@
 """`on_change` tells the program each change once and in order, whatever happens to members, and delays nobody."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

@@ -1,7 +1,5 @@
 """Members in several processes, in virtual time: founded once, with or without their data, nothing is lost."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from functools import partial

@@ -3,8 +3,6 @@
 RAFTYARD_SEED repeats one story; RAFTYARD_CAMPAIGN=full tells many.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Members in several processes are upgraded one by one, and a new version of the state machine waits for the last."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

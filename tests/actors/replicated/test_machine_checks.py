@@ -1,7 +1,5 @@
 """A state machine that passes its tests in one process also works after restarts, and between processes."""
 
-from __future__ import annotations
-
 import json
 import pickle
 import threading

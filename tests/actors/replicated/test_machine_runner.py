@@ -1,7 +1,5 @@
 """The order in which a state machine is used while many reads wait."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 
 from raftyard.actors import Virtual

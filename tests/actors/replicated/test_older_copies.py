@@ -1,7 +1,5 @@
 """A group whose data was restored from a backup goes on, and programs can tell new changes from those they know."""
 
-from __future__ import annotations
-
 import os
 import random
 from itertools import count

@@ -1,7 +1,5 @@
 """Slow links, slow state machines and large commands make a group slower, but never silent. All in virtual time."""
 
-from __future__ import annotations
-
 import random
 from collections import Counter
 from collections.abc import Iterator

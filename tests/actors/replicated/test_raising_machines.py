@@ -1,7 +1,5 @@
 """Whatever the methods of a user's state machine raise, the group either continues or says where it happened."""
 
-from __future__ import annotations
-
 import asyncio
 from pathlib import Path
 from typing import Any

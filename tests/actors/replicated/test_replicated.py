@@ -1,7 +1,5 @@
 """`Replicated` applies commands once, reads the latest state, and finds it after a restart, on both clocks."""
 
-from __future__ import annotations
-
 import asyncio
 import math
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Disks fail under a `Replicated`: the other members continue, and one returns when its disk works again."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from pathlib import Path

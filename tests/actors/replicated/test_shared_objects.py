@@ -1,7 +1,5 @@
 """A dictionary, a lock and a queue for all processes of a group. What an ended process held is soon available."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from threading import Thread

@@ -4,8 +4,6 @@ The answers about each key have one order, a lock has one holder at a time, and 
 repeats one story; RAFTYARD_CAMPAIGN=full tells many.
 """
 
-from __future__ import annotations
-
 import os
 import random
 from contextlib import closing

@@ -1,7 +1,5 @@
 """State machines that take long: their members take part in the consensus all the same."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from threading import Event

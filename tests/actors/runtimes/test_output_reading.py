@@ -1,7 +1,5 @@
 """Logs of any length, read in pages."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

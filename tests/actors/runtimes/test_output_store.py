@@ -1,7 +1,5 @@
 """The output of ended replicas on the disk of their host."""
 
-from __future__ import annotations
-
 import gzip
 import random
 import sqlite3

@@ -1,7 +1,5 @@
 """When a daemon is replaced, and what the conditions of its host learn, in virtual time."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from itertools import pairwise
 from typing import Any

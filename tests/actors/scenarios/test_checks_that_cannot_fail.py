@@ -1,7 +1,5 @@
 """A check warns if it has had no time to watch, or if something that is always true stands for a truth value."""
 
-from __future__ import annotations
-
 import pytest
 from scenario_texts import played
 

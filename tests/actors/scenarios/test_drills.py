@@ -1,7 +1,5 @@
 """What servers do for drills: they undo the faults of a runner that has gone, and take hosts off the network."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

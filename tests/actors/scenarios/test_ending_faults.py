@@ -1,7 +1,5 @@
 """Words select the nodes that a step means. test_verb_pairs.py has the table of all simple pairs of steps."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

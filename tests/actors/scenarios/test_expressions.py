@@ -1,7 +1,5 @@
 """Conditions in scenarios: which expressions are valid, and which values they can use."""
 
-from __future__ import annotations
-
 from types import SimpleNamespace
 
 import pytest

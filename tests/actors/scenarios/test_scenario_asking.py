@@ -1,7 +1,5 @@
 """Steps that need an answer of the cluster, while it cannot answer yet."""
 
-from __future__ import annotations
-
 import pytest
 from scenario_texts import played
 

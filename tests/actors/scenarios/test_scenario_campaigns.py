@@ -1,7 +1,5 @@
 """Campaigns: many seeds on any executor, and what fails is shrunk to a file that fails again."""
 
-from __future__ import annotations
-
 import logging
 from concurrent.futures import Future, ProcessPoolExecutor
 from multiprocessing import get_context

@@ -1,7 +1,5 @@
 """The checkers raise no false alarm, and report a broken promise without blocking others."""
 
-from __future__ import annotations
-
 import contextlib
 import threading
 from queue import Queue

@@ -1,7 +1,5 @@
 """Scenarios on an existing cluster restore the faults and settings that they found."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

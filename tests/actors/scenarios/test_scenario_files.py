@@ -1,7 +1,5 @@
 """Scenario files: what can be read, and where and how each mistake is named."""
 
-from __future__ import annotations
-
 from textwrap import dedent
 
 import pytest

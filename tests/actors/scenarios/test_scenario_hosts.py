@@ -1,7 +1,5 @@
 """Scenarios with separate hosts: their timings, their data, their broken parts, and Compose projects."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Scenarios in clusters of clusters: verbs act where they are told to, and promises are watched in every cluster."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

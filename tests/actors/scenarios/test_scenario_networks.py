@@ -1,7 +1,5 @@
 """Simulated hosts report broken paths, connectors, resolvers and firewalls, and route visitors around them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Reports are created from the event log alone, and contain what it says."""
 
-from __future__ import annotations
-
 import json
 import re
 from xml.etree import ElementTree

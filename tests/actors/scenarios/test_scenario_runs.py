@@ -1,8 +1,6 @@
 """Scenarios are reproducible: equal seeds give equal events, and a failure says what, when, why and how to repeat
 it."""
 
-from __future__ import annotations
-
 import json
 import os
 import shlex

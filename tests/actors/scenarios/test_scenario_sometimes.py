@@ -1,7 +1,5 @@
 """A campaign fails unless each `sometimes` holds with some seed. A single run only reports it."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """The stories of the package: each passes on any seed, says what to watch, and can be written and read again."""
 
-from __future__ import annotations
-
 import functools
 import logging
 import os

@@ -1,7 +1,5 @@
 """Scenarios about load and about the time of day: what services use, and when they run."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.scenarios import Simulation, WrongScenario, play, read_scenario, told

@@ -1,7 +1,5 @@
 """A scenario does not pass because its checks could not fail."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Every verb does what it says, in Python as in a file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

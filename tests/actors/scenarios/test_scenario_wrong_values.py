@@ -1,7 +1,5 @@
 """Every key of the format with every kind of wrong value: a clean answer, with a place and in the format's words."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from copy import deepcopy

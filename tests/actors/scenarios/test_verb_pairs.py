@@ -1,7 +1,5 @@
 """Every pair of verbs with every word: in a file, and with a Simulation, a Yard and a replicated state machine."""
 
-from __future__ import annotations
-
 import json
 import warnings
 from collections import Counter

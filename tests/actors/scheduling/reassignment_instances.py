@@ -1,7 +1,5 @@
 """Small problems of the machine reassignment challenge, made from a seed; their first assignment keeps every rule."""
 
-from __future__ import annotations
-
 import random
 
 import numpy as np

@@ -1,7 +1,5 @@
 """No rollback admits a visitor who is locked out, and no file has an open twin of a guarded route."""
 
-from __future__ import annotations
-
 import pytest
 from control_loop import ControlLoop
 from state_rules import new_state

@@ -1,7 +1,5 @@
 """Plans that even out a fleet: every move fits when its turn comes, and nothing moves for nothing."""
 
-from __future__ import annotations
-
 import random
 
 import numpy as np

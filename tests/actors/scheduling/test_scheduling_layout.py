@@ -1,7 +1,5 @@
 """An assignment that changes move by move has the same costs as a slow calculation from scratch."""
 
-from __future__ import annotations
-
 import random
 from dataclasses import replace
 

@@ -1,7 +1,5 @@
 """Planning many services or nodes at once gives the same result as planning them one by one."""
 
-from __future__ import annotations
-
 import itertools
 
 import msgspec

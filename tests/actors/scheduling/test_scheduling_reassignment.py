@@ -1,7 +1,5 @@
 """Programs with a fleet of their own: the rules and costs of Google's machine reassignment challenge."""
 
-from __future__ import annotations
-
 import random
 
 import numpy as np

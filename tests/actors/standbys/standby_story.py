@@ -4,8 +4,6 @@ Throughout, no acknowledged write is lost, clients see one history, and no stand
 takes writes, and has both standbys.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack
 from random import Random

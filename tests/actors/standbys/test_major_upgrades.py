@@ -1,7 +1,5 @@
 """Major upgrades of a database on simulated hosts, whose clients write all the time."""
 
-from __future__ import annotations
-
 import pytest
 from database_hosts import SERVICE, VOLUME, DatabaseHosts, shop, variants
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """Backups and restores of a database with standbys. `DatabaseHosts` checks all acknowledged writes."""
 
-from __future__ import annotations
-
 import pytest
 from database_hosts import VOLUME, DatabaseHosts, back_up, variants
 

@@ -3,8 +3,6 @@
 RAFTYARD_SEED shifts the seeds. RAFTYARD_CAMPAIGN=full takes 2,000 for the model, and 200 for the actors.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Users add and remove standbys, update the image, and drain hosts. `DatabaseHosts` checks all acknowledged writes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

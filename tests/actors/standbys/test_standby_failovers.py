@@ -1,7 +1,5 @@
 """A database with standbys loses hosts, disks and leaders. `DatabaseHosts` checks all acknowledged writes."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 
 import pytest

@@ -1,7 +1,5 @@
 """What the command line and the metrics say about a database with standbys."""
 
-from __future__ import annotations
-
 import json
 from urllib.request import urlopen
 

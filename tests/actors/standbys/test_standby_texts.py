@@ -1,7 +1,5 @@
 """The lines that engines exchange with the driver, and the specs that cannot have standbys."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """When a leader replaces a primary whose driver answers, and whom it elects then."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

@@ -1,7 +1,5 @@
 """Certificates in the log: which one a domain uses, and what two hosts cannot do at the same time."""
 
-from __future__ import annotations
-
 from state_rules import new_state
 
 from raftyard.actors.state import ClusterState

@@ -1,7 +1,5 @@
 """Which texts of a spec are credentials, and that hiding them loses nothing."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 

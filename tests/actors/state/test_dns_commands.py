@@ -1,7 +1,5 @@
 """DNS zones in the log: who may add names to them, and what a restored cluster keeps."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 

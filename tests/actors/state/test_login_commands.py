@@ -1,7 +1,5 @@
 """The log has one login for each registry."""
 
-from __future__ import annotations
-
 from state_rules import new_state
 
 from raftyard.actors.state import ClusterState

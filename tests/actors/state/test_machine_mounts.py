@@ -1,7 +1,5 @@
 """Which mounts give control of the machine, and since when tokens for single stacks cannot use that."""
 
-from __future__ import annotations
-
 from base64 import b64decode
 from pathlib import Path
 from types import SimpleNamespace

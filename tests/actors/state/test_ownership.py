@@ -1,7 +1,5 @@
 """A token for one stack takes nothing that belongs to others, and leaves what an administrator has set as it is."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -3,8 +3,6 @@
 Every promise of Raft is checked after every event, and against the bytes that are really safe on each disk.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable
 from contextlib import closing

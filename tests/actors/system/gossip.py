@@ -1,7 +1,5 @@
 """Actors that gossip at random, for tests of determinism."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftyard.actors.system import Actor, Restart, Virtual

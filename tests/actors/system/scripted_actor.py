@@ -1,7 +1,5 @@
 """An actor that does what its messages say."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The guarantees for every actor, on both clocks."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import threading
@@ -160,7 +158,7 @@ def test_waiting_in_a_handler_is_an_error(system: System) -> None:
 def settle_gone(system: System, name: str) -> None:
     try:
         system.ask(name, Statistics())
-    except (NoSuchActor, AskTimeout):
+    except NoSuchActor, AskTimeout:
         pass
 
 

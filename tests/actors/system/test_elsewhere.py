@@ -1,7 +1,5 @@
 """Messages to actors that do not exist in this process are offered to the transports to other processes."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A forked process has neither the threads of a Live system nor the lock of its data folder, and is told so."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Callable
 from pathlib import Path

@@ -1,7 +1,5 @@
 """How messages and answers pass between threads with few switches: borrowed threads, and asyncio's event loops."""
 
-from __future__ import annotations
-
 import asyncio
 import gc
 import threading

@@ -1,7 +1,5 @@
 """What only threads can get wrong: blocking, exclusion, order, and ending. Tests wait for events, never for time."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Actors that continue long work in several messages do not keep others waiting."""
 
-from __future__ import annotations
-
 import threading
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """A paused actor handles nothing until it is resumed, and then everything, in order; on both clocks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

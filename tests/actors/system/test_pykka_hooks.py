@@ -1,7 +1,5 @@
 """The internal parts of Pykka that we use still exist. After an update of Pykka, this fails first."""
 
-from __future__ import annotations
-
 import inspect
 import queue
 import threading

@@ -1,7 +1,5 @@
 """Virtual time is exact and repeatable, and tests can observe and shuffle events."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

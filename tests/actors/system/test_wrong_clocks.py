@@ -1,7 +1,5 @@
 """A wrong clock affects only the actor that has it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """An example of every type that hosts send to each other."""
 
-from __future__ import annotations
-
 from itertools import count
 from types import NoneType, UnionType
 from typing import Any, Literal, Union, get_args, get_origin, get_type_hints

@@ -4,8 +4,6 @@ that hosts exchange: messages, commands and snapshots.
     python tests/actors/transport/test_formats.py       records additions
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

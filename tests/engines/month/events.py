@@ -1,7 +1,5 @@
 """What happens to a shop on three hosts in an ordinary month. Nobody repairs anything by hand."""
 
-from __future__ import annotations
-
 import json
 import os
 import shutil

@@ -1,7 +1,5 @@
 """Breaks one part of one host in one way, as a context manager whose end is the repair."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """Builds the images of the applications in this folder, from the files that `build-images` has made."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Visitors who read a page and place an order through every host, at a steady rate and over HTTPS."""
 
-from __future__ import annotations
-
 import http.client
 import itertools
 import socket

@@ -1,7 +1,5 @@
 """A random story of two databases with backups in one repository."""
 
-from __future__ import annotations
-
 import random
 
 from engine_yard import EngineYard

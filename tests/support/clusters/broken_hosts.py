@@ -1,7 +1,5 @@
 """Three simulated hosts with a web service on each and a database on b, whose parts can be broken."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any

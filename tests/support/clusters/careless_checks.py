@@ -1,7 +1,5 @@
 """What no mistake of an operator may break. Data and replicas are judged by what the engines really have."""
 
-from __future__ import annotations
-
 from raftyard.actors.runtimes.simulated.volumes import named_volumes
 
 KEPT_S = 60

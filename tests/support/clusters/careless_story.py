@@ -1,7 +1,5 @@
 """A careless operator deploys to three simulated hosts, which fail meanwhile."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The test system of the actors, on either clock: complete clusters whose invariants are checked after every event."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import Any

@@ -1,7 +1,5 @@
 """A random story of an application that fails its clients, and of what the status says about it."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from contextlib import contextmanager, nullcontext

@@ -1,7 +1,5 @@
 """One cluster on several hosts in virtual time: each has a system of its own, and messages take a millisecond."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -4,8 +4,6 @@ The reasons are checked independently of the code that gives them, because that 
 placement rules therefore exist twice, here and in the planner.
 """
 
-from __future__ import annotations
-
 from raftyard.actors.state.machine import ClusterState
 from raftyard.actors.state.queries.waiting_reasons import why_update_waits
 from raftyard.actors.state.tables import restarts

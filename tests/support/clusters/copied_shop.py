@@ -1,7 +1,5 @@
 """A stack with copies on simulated hosts, and the checks that hold whatever happens to them."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import combinations

@@ -1,7 +1,5 @@
 """A database with standbys on simulated hosts, whose clients write all the time. Each write is checked."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from typing import Any

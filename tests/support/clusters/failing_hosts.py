@@ -1,7 +1,5 @@
 """Three simulated hosts with containers, and the different ways in which one of them can fall silent."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from typing import Any

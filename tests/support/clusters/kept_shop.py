@@ -1,7 +1,5 @@
 """A shop whose stack is like Compose's, so that its replicas keep their containers."""
 
-from __future__ import annotations
-
 from copied_shop import CopiedShop
 
 LIKE = {"x-raftyard": {"like_compose": True}}

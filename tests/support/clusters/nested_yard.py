@@ -1,7 +1,5 @@
 """A test system with nested clusters, and a description of their state."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from checked_yard import CheckedYard

@@ -1,7 +1,5 @@
 """A random story of outages of hosts, while a service is scaled, updated and drained."""
 
-from __future__ import annotations
-
 import random
 from contextlib import AbstractContextManager
 from typing import Any

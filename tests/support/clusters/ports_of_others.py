@@ -1,7 +1,5 @@
 """A stand-in for the ports of a machine, some of which other programs have."""
 
-from __future__ import annotations
-
 from raftyard.actors.errors import PortInUse
 
 

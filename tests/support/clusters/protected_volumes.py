@@ -1,7 +1,5 @@
 """Machines whose database is backed up on a schedule."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from volume_machines import Machines

@@ -1,7 +1,5 @@
 """Where a rollback has to go, as a user would work it out on paper."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import NamedTuple
 

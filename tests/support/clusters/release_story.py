@@ -1,8 +1,6 @@
 """Random sequences of good, bad, overtaken and interrupted releases, of rollbacks, and of what people do in between.
 They are judged by what visitors get, and by `release_model.py`."""
 
-from __future__ import annotations
-
 from collections import Counter
 from random import Random
 from typing import Any

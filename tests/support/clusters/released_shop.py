@@ -1,7 +1,5 @@
 """A shop with a migration, a web service and a worker, whose numbered releases run on simulated hosts."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import Future
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A cluster that starts from the backup of another one."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from random import Random
 from typing import Any

@@ -1,7 +1,5 @@
 """Scenario texts under test."""
 
-from __future__ import annotations
-
 from textwrap import dedent
 
 from raftyard.actors.scenarios import Outcome, Scenario, play, read_scenario

@@ -1,7 +1,5 @@
 """The command line and the dashboard of a database on simulated hosts. Time passes while they ask or sleep."""
 
-from __future__ import annotations
-
 import shlex
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -1,7 +1,5 @@
 """A shop on three simulated hosts, with a database that is backed up, uploads that are not, and domains."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Collection, Sequence
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The requests that the replicas on one simulated host get, counted as the real proxy counts them."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 from typing import Any

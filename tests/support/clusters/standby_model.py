@@ -16,8 +16,6 @@ and after the faults have ended:
 `cancels` is not a mutant, but a known limit: PostgreSQL reports success if a client cancels a COMMIT that waits.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field

@@ -1,7 +1,5 @@
 """A random story of outages, judged by what people are told."""
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Iterator

@@ -11,8 +11,6 @@ Unlike the steps of a scenario, these do not wait for their answers, so changes 
 `python tests/support/clusters/story.py SEED` plays one story.
 """
 
-from __future__ import annotations
-
 import random
 import sys
 from typing import Any

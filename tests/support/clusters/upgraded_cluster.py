@@ -10,8 +10,6 @@ each other, and which replicas their engines ran.
 - `rules_8_directory`: A database runs on `a`, and writes to the directory `/srv/db`.
 """
 
-from __future__ import annotations
-
 import tarfile
 from pathlib import Path
 from random import Random

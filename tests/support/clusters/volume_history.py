@@ -5,8 +5,6 @@ What the engines themselves know counts, not what the cluster has recorded. Only
 the log.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A cluster whose nodes each have a simulated engine with volumes."""
 
-from __future__ import annotations
-
 from random import Random
 
 from checked_yard import CheckedYard

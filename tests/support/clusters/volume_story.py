@@ -1,7 +1,5 @@
 """A random story of services with volumes and directories on several hosts."""
 
-from __future__ import annotations
-
 import os
 import random
 from typing import Any

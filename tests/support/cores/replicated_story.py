@@ -1,7 +1,5 @@
 """A random story of a user's own state machine, and the check of its clients' history."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A replica of a site whose script has the name of its build. Like real web servers, it keeps connections alive."""
 
-from __future__ import annotations
-
 from http.client import HTTPConnection
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from threading import Thread

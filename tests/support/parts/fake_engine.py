@@ -6,8 +6,6 @@ with FakeEngine(tmp_path, podman="5.4.0") as engine:
     engine.asked("POST /containers/create")      # the requests with this method and path
 """
 
-from __future__ import annotations
-
 import json
 import re
 import socketserver

@@ -1,7 +1,5 @@
 """The names in a network that spans hosts, and DNS queries for them."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from typing import Any

@@ -1,7 +1,5 @@
 """Two proxies on loopback, as those of two hosts."""
 
-from __future__ import annotations
-
 import socket
 
 import msgspec

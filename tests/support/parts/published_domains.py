@@ -1,7 +1,5 @@
 """A DomainPublisher in virtual time, with a simulated issuer of certificates."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Sequence
 
 from raftyard.actors.ingress.domains.issuer import Obtained, due

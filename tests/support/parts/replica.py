@@ -1,7 +1,5 @@
 """A replica for tests of the proxy: a listening socket, and its answers as the test gives them."""
 
-from __future__ import annotations
-
 import select
 import socket
 from threading import Thread

@@ -1,7 +1,5 @@
 """Two engines in one system, and jobs that copy volumes from the first to the second."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Plays one release. Its visitors and its timing are imitated, and everything that counts, asks or judges is real."""
 
-from __future__ import annotations
-
 import heapq
 import math
 from concurrent.futures import Future

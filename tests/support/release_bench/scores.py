@@ -3,8 +3,6 @@
 `python -m tests.support.release_bench.scores [FIRST_SEED]` prints the mistakes for five seeds.
 """
 
-from __future__ import annotations
-
 import sys
 from collections import Counter
 from collections.abc import Iterable

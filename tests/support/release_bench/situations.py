@@ -4,8 +4,6 @@ The deployment is at time 0. A rule maps a request to its status and duration, o
 connection.
 """
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable
 from dataclasses import dataclass

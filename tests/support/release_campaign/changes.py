@@ -1,7 +1,5 @@
 """What checkers know about a change: what the operator has asked for, and what Raftyard has told them."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 

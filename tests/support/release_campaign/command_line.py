@@ -1,7 +1,5 @@
 """Runs the parts of the command line that decide which requests to send. They call REST without a socket."""
 
-from __future__ import annotations
-
 import inspect
 import io
 from contextlib import redirect_stdout

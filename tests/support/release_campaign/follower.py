@@ -1,7 +1,5 @@
 """Sends changes, waits for their verdicts as the interfaces do, and tells the checkers."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

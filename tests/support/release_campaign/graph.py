@@ -1,7 +1,5 @@
 """Draws which services of a stack depend on which, and follows such dependencies."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterable
 from random import Random
 from typing import NamedTuple

@@ -1,8 +1,6 @@
 """Draws what an operator does, and what goes wrong meanwhile. Every step makes sense after any others, or is skipped,
 so that a history can be reduced by leaving steps out."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from random import Random
 from typing import Any, NamedTuple, TypeVar

@@ -1,7 +1,5 @@
 """Plays a history: sends the messages that the interfaces send, and causes its faults."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Callable
 from typing import Any

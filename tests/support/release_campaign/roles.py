@@ -1,7 +1,5 @@
 """The services that a shop can have, and how the builds of their programs behave."""
 
-from __future__ import annotations
-
 from typing import Any, NamedTuple
 
 STACK, DOMAIN = "shop", "shop.test"

@@ -1,7 +1,5 @@
 """Plays seeds, counts the situations that they reach, and reduces the histories that break a promise."""
 
-from __future__ import annotations
-
 import traceback
 from collections.abc import Callable, Iterator, Sequence
 from typing import NamedTuple

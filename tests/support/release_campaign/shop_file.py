@@ -1,7 +1,5 @@
 """The Compose file of a shop, and the edits that its operator makes."""
 
-from __future__ import annotations
-
 from collections.abc import Collection
 from typing import Any
 

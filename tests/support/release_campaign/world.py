@@ -1,7 +1,5 @@
 """Simulated hosts with visitors. What runs and answers is read from engines, proxies and web servers, not the log."""
 
-from __future__ import annotations
-
 import math
 from collections.abc import Callable, Mapping
 from functools import partial
@@ -190,7 +188,7 @@ class ShopWorld:
         while True:
             try:
                 answer = self.system.ask(actor or cluster_actor(self.cluster), request, 15)
-            except (Unavailable, AskTimeout, NoSuchActor):
+            except Unavailable, AskTimeout, NoSuchActor:
                 if self.now_s >= end_s:
                     raise
                 self.wait(1)

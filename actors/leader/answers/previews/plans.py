@@ -4,8 +4,6 @@ No entries are applied while the state is being copied, because the copy must re
 plan and the cluster are independent.
 """
 
-from __future__ import annotations
-
 from collections import deque
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Protocol

@@ -1,8 +1,6 @@
 """Corrects previews for databases with standbys. A forecast only knows replicas: it neither elects a primary, nor sees
 that a database continues without one of its members."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 
 from msgspec.structs import replace

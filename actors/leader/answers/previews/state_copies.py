@@ -1,7 +1,5 @@
 """Copies the whole state for a backup. A copy can be larger than a message, so it is sent in parts."""
 
-from __future__ import annotations
-
 from collections.abc import Generator
 from typing import TYPE_CHECKING, Any
 

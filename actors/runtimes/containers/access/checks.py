@@ -1,7 +1,5 @@
 """Applies the settings of this host and the permissions of its stacks to what containers ask for."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from pathlib import Path

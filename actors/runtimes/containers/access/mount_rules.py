@@ -1,7 +1,5 @@
 """Which paths of this machine the settings let containers mount. `raftyard up` checks this too, so it loads little."""
 
-from __future__ import annotations
-
 import os
 
 from ....errors import command_line

@@ -5,8 +5,6 @@ container, or the engine's socket. Each of these has a setting that allows it, w
 stack can also have a permission for it (`runtimes/permissions.py`).
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """Where a container engine is, in the words of the `docker` command: DOCKER_HOST, contexts, and their certificates."""
 
-from __future__ import annotations
-
 import json
 import os
 import re
@@ -76,7 +74,7 @@ def _selected(environ: Mapping[str, str]) -> str:
     try:
         config = json.loads((_folder(environ) / "config.json").read_text(encoding="utf-8"))
         return str(environ.get("DOCKER_CONTEXT") or config.get("currentContext") or "default")
-    except (OSError, ValueError, AttributeError):
+    except OSError, ValueError, AttributeError:
         return environ.get("DOCKER_CONTEXT") or "default"
 
 
@@ -85,7 +83,7 @@ def _context(name: str, environ: Mapping[str, str]) -> EngineAddress | None:
     try:
         meta = json.loads((contexts / "meta" / id / "meta.json").read_text(encoding="utf-8"))
         url = str(meta["Endpoints"]["docker"]["Host"])
-    except (OSError, ValueError, KeyError, TypeError):
+    except OSError, ValueError, KeyError, TypeError:
         return None
     certs = contexts / "tls" / id / "docker"
     return EngineAddress(url=url, certs=str(certs) if certs.is_dir() else "")

@@ -3,8 +3,6 @@
 The docker SDK is imported for the first connection, because this takes 0.2 s and 20 MiB.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 import time

@@ -1,7 +1,5 @@
 """Runs work that may hang in a thread of its own, so that the list of containers only waits for a moment."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from queue import Empty, SimpleQueue
 from threading import Lock, Thread

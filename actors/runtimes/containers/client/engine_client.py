@@ -5,8 +5,6 @@ they began as anonymous volumes, such as the ones that a slot has adopted from C
 libpod/runtime_ctr.go, versions 4 and 5). It does not show how a volume was mounted, so a label records that.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from contextlib import suppress

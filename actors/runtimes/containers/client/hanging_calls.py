@@ -4,8 +4,6 @@ Docker cannot inspect a container while something holds its lock, such as a stuc
 23 on, it never finds the last lines of a log that somebody has truncated (moby#45728).
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager

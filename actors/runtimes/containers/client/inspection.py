@@ -1,7 +1,5 @@
 """Asks the engine about one container, which may no longer exist."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ...interface import EngineRefused

@@ -4,8 +4,6 @@ To list or inspect networks and containers, Podman looks at one container after 
 that moment, the whole request fails, although the next one works (https://github.com/containers/podman/pull/16504).
 """
 
-from __future__ import annotations
-
 from typing import Any
 
 _REPEATS = 2

@@ -5,8 +5,6 @@ all lists of containers and networks that include this one fail until it is remo
 (https://github.com/containers/podman/issues/16453).
 """
 
-from __future__ import annotations
-
 import re
 from contextlib import suppress
 from typing import Any

@@ -1,8 +1,6 @@
 """An image pull that can be cancelled. The SDK's own pull waits forever, and an engine only stops when its connection
 closes."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Generator, Mapping
 from contextlib import suppress

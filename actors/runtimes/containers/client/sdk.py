@@ -1,7 +1,5 @@
 """Opens the docker SDK's client for an address: a socket, TLS, or SSH."""
 
-from __future__ import annotations
-
 import os
 import socket
 import ssl

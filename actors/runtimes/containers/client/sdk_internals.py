@@ -1,7 +1,5 @@
 """Calls that need private members of the docker SDK and of urllib3. setup.cfg therefore pins their versions."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 from collections.abc import Iterator

@@ -5,8 +5,6 @@ The SDK has such connections as well, but without timeouts: a machine that no lo
 forever.
 """
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from ipaddress import ip_address
@@ -44,7 +42,7 @@ def ssh_client_address(url: str) -> str:
     try:
         ran = subprocess.run(command, capture_output=True, text=True, timeout=20, check=False, start_new_session=True)
         return str(ip_address(ran.stdout.partition(" ")[0]))
-    except (subprocess.TimeoutExpired, ValueError):
+    except subprocess.TimeoutExpired, ValueError:
         return ""
 
 

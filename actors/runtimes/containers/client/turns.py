@@ -1,7 +1,5 @@
 """Keeps two calls about one container from running at the same time."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from threading import Condition

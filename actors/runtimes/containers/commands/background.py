@@ -1,7 +1,5 @@
 """A command that runs in a container while its caller watches it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from threading import Thread
 

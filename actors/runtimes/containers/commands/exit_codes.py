@@ -1,7 +1,5 @@
 """Reads how a command of the engine's exec has ended."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Health checks that run a command in a container, and kill it after the timeout."""
 
-from __future__ import annotations
-
 import signal
 from queue import Empty, SimpleQueue
 from threading import Thread

@@ -4,8 +4,6 @@ They run one after the other, in a thread of their own, because they often wait 
 fails is reported, and the container keeps running or is stopped all the same.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable, Mapping
 from contextlib import suppress

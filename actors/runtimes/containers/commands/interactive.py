@@ -1,7 +1,5 @@
 """A command in a container, through the engine's exec."""
 
-from __future__ import annotations
-
 import secrets
 import signal as signals
 import struct

@@ -1,7 +1,5 @@
 """Sends signals to processes started by the engine's exec. The engine's API has no call for this."""
 
-from __future__ import annotations
-
 import os
 import signal
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """What a runtime knows of pools without loading them: their notes."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Sequence
 from functools import cached_property

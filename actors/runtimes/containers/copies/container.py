@@ -5,8 +5,6 @@ Pools are in Docker's directory, on the disk that was meant for volumes. In Raft
 copied and deleted with it, and systemd would give their files to Raftyard's user.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Mapping
 from hashlib import sha256

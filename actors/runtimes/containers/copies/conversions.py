@@ -1,7 +1,5 @@
 """The engine's part in moving volumes into and out of a pool. `programs/pool/conversions.py` moves their data."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from shlex import quote
 

@@ -1,7 +1,5 @@
 """Starts `programs/fence`, and tells it the leases of this host."""
 
-from __future__ import annotations
-
 import logging
 import os
 import signal

@@ -1,7 +1,5 @@
 """Pools outlive their server, as named volumes do."""
 
-from __future__ import annotations
-
 from ..client.api import EngineApi
 from .container import PoolContainer
 

@@ -1,7 +1,5 @@
 """Gives the engine a pointer for each volume in a pool. Pointers have no data, so they can always be created again."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from contextlib import contextmanager, suppress
 from shlex import quote

@@ -1,7 +1,5 @@
 """The pools of a Docker engine on this machine."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Protocol
 

@@ -1,7 +1,5 @@
 """Sends requests to `programs/pool/requests.py`, and starts its container when necessary."""
 
-from __future__ import annotations
-
 import os
 import socket
 import time
@@ -95,7 +93,7 @@ class PoolProgram:
         with closing(request):
             try:
                 return msgspec.convert(request.read_result(_MAX_GLANCE_S), Description)
-            except (EngineRefused, msgspec.ValidationError):  # It may still be the program of any release.
+            except EngineRefused, msgspec.ValidationError:  # It may still be the program of any release.
                 return None
 
     def end(self) -> None:

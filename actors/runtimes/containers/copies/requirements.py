@@ -1,7 +1,5 @@
 """Says why a host cannot have pools, without asking its engine."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from contextlib import suppress

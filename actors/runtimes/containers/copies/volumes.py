@@ -1,7 +1,5 @@
 """What the rest of the runtime has to do differently for volumes in pools."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 

@@ -5,8 +5,6 @@ The table follows from the engine's list of containers, so nothing else is store
 needs it starts, which also covers reboots, because engines never restart replicas by themselves.
 """
 
-from __future__ import annotations
-
 import math
 import time
 from collections.abc import Mapping, Sequence

@@ -3,8 +3,6 @@
 Raftyard selects them itself, so that the firewall can protect them before they open.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Mapping, Sequence
 from itertools import cycle, islice

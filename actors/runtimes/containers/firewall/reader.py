@@ -1,7 +1,5 @@
 """Reads the firewall of the engine's machine. The server may not do that, but a helper container may."""
 
-from __future__ import annotations
-
 from ....problems.networking.firewall_rules import Guard, PortNumbers, find_guard
 from ...interface import EngineRefused
 from ..client.api import EngineApi, refusing

@@ -1,7 +1,5 @@
 """Writes the nftables table of an installation. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 import msgspec

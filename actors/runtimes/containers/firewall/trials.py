@@ -1,7 +1,5 @@
 """Puts the containers of a trial into networks that the firewall can close. Pure."""
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ....state.specs.containers import Network

@@ -1,8 +1,6 @@
 """Reads and writes images for copies between engines: `docker save` and `docker load`, each in a thread.
 Only a few parts of an image are in memory."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager

@@ -1,8 +1,6 @@
 """Downloads images through an engine. A download uses the first login that the registry accepts, and continues while it
 makes progress."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Mapping

@@ -1,7 +1,5 @@
 """What pulls, copies and the removal of images have in common."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..client.api import EngineApi, EngineFailure

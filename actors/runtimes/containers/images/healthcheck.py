@@ -1,7 +1,5 @@
 """Reads the health check of an image. Pure."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

@@ -4,8 +4,6 @@ That store only finds an image through a name. When BuildKit gives the name to a
 even if a container uses it. So each image that a service uses gets a tag of Raftyard's: a hold.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Collection
 from typing import Any

@@ -1,7 +1,5 @@
 """The names and digests of a pinned image that a container like Compose's shows."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

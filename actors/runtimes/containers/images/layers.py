@@ -3,8 +3,6 @@
 Engines identify a layer by its content together with all layers below it. They skip the file of a layer that they have.
 """
 
-from __future__ import annotations
-
 import json
 import tarfile
 from collections.abc import Iterable, Iterator, Mapping, Sequence

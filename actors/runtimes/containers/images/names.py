@@ -1,7 +1,5 @@
 """Names, digests and contents of images, as engines report them."""
 
-from __future__ import annotations
-
 from hashlib import sha256
 from typing import Any
 

@@ -4,8 +4,6 @@ Docker's classic image store only lists a digest for an image that a registry ha
 list one for every image with a name.
 """
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any
 

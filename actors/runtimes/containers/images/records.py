@@ -1,8 +1,6 @@
 """Records which images this installation has pulled, and what their names referred to at the time. Other images are
 never removed."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from threading import Lock
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """Chooses the logins with which images are pulled."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator, Mapping
 from typing import Any, NamedTuple
 

@@ -1,7 +1,5 @@
 """Images: pulled if they are missing, pinned by their content, and removed when they are unused."""
 
-from __future__ import annotations
-
 import tarfile
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping

@@ -4,8 +4,6 @@ The classic image store and Podman do not read the file of a layer that they hav
 instead needs a manifest that refers to the layer as it is stored there, which is compressed if it was pulled.
 """
 
-from __future__ import annotations
-
 import tarfile
 from collections.abc import Iterable, Iterator, Mapping
 from typing import IO, Any
@@ -99,7 +97,7 @@ def find_stored_layers(archive: IO[bytes], layers: tuple[str, ...]) -> list[Desc
 def _read_json(content: bytes) -> Any:
     try:
         return msgspec.json.decode(content)
-    except (ValueError, RecursionError, msgspec.MsgspecError):
+    except ValueError, RecursionError, msgspec.MsgspecError:
         return None  # A small layer.
 
 

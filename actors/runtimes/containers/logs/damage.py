@@ -4,8 +4,6 @@ Docker reports no error then. But it counts the last lines from the end of the f
 damage is intact. A reading is therefore complete if it reaches the line that a tail of one line has returned before.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator, Mapping
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Notices at once when a file in a folder is replaced, through inotify of Linux, which Python does not offer itself."""
 
-from __future__ import annotations
-
 import ctypes
 import os
 import struct

@@ -1,7 +1,5 @@
 """Parses the output of a container as the engine sends it: frames of a stream, with a time for each line."""
 
-from __future__ import annotations
-
 import re
 import struct
 import time

@@ -1,7 +1,5 @@
 """Reads the last line that one of Raftyard's own containers has written."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..client.hanging_calls import CallHangs

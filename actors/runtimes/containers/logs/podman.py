@@ -5,8 +5,6 @@ lost. Therefore, each file gets a hard link beside it as soon as it exists, whic
 replaced. Podman removes the whole folder with the container.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import ExitStack, suppress

@@ -1,7 +1,5 @@
 """Reads how Docker rotates the log of a container from its settings. Pure."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Finds the interfaces that the networks of an engine have on its machine."""
 
-from __future__ import annotations
-
 from ..client.api import EngineApi
 from .network_places import EngineNetwork
 from .podman_networks import BRIDGE_OPTION, call_podman

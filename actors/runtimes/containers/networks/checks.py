@@ -1,7 +1,5 @@
 """Looks at existing networks: who else has joined them, and whether they have the settings of their stack's file."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any

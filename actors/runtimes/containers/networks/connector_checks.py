@@ -1,7 +1,5 @@
 """Runs the programs of `programs/connector/` that examine a connector, in its container."""
 
-from __future__ import annotations
-
 import time
 from queue import Empty, SimpleQueue
 from threading import Thread

@@ -9,8 +9,6 @@ DATA/.runtimes/connector/
 An engine on another machine has the first three in a volume instead.
 """
 
-from __future__ import annotations
-
 import io
 import json
 import os

@@ -3,8 +3,6 @@
 It runs the Python and the network tools of its machine. It may configure nothing but its own network.
 """
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterable
 from functools import cache

@@ -4,8 +4,6 @@ An engine translates the source of each packet that leaves one of its networks (
 packet which this machine sends to itself from its own address in such a network.
 """
 
-from __future__ import annotations
-
 import os
 import socket
 from contextlib import suppress

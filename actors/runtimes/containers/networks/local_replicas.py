@@ -1,7 +1,5 @@
 """The replicas of one engine, in the form that its connector receives."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping
 from typing import Any
 

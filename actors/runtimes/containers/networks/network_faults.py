@@ -1,7 +1,5 @@
 """Tells the conditions of this host which parts of its networks do not work."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping
 
 from ....messages.conditions import HostPart, ProbeResult

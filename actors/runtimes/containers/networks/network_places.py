@@ -1,7 +1,5 @@
 """Decides whether a network of a stack spans hosts, and under which name the engine has it."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

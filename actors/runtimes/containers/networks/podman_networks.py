@@ -5,8 +5,6 @@ connector directly. Replicas therefore need the connector as soon as they start.
 to this mode.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from ipaddress import ip_network
 from typing import Any

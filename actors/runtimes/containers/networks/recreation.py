@@ -5,8 +5,6 @@ copy with the other setting. Nothing waits for them to stop, because a job, or a
 out, may run for a long time.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from contextlib import suppress
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The addresses of a network that spans all hosts, calculated from the numbers in the log."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterable
 from contextlib import suppress

@@ -4,8 +4,6 @@ The server may not change routes, but a helper container may. A local route, unl
 prune and a restart of the engine.
 """
 
-from __future__ import annotations
-
 import socket
 import sys
 import time

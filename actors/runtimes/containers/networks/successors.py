@@ -5,8 +5,6 @@ last replica there has been replaced. New replicas only join the successor. Runn
 too, without a restart: others find them on all hosts, and they find new replicas on their own host.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 

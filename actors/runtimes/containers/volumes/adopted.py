@@ -8,8 +8,6 @@ In the other direction, `raftyard down` leaves a placeholder: a container that n
 the volumes. It is an offer, too, in case the stack returns first.
 """
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Iterable, Mapping
 from typing import Any

@@ -1,8 +1,6 @@
 """Copies the data of volumes. A program of this machine reads or writes the data in a container, because the server's
 user may lack the permissions."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

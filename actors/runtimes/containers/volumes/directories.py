@@ -1,8 +1,6 @@
 """The directories of this machine in which containers have their data. Raftyard's own user often cannot read them, so
 helper containers access them."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 

@@ -4,8 +4,6 @@ The server's user often may not enter the directories above such a path. A helpe
 mounts the whole machine, because an engine would create the path if it were mounted itself.
 """
 
-from __future__ import annotations
-
 import os
 import time
 

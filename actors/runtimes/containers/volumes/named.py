@@ -1,7 +1,5 @@
 """Lists the named volumes of an engine, whoever created them: Raftyard, Docker Compose, or a user."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from datetime import datetime

@@ -1,7 +1,5 @@
 """Finds and creates the anonymous volumes below a volume, which are backed up and restored with it."""
 
-from __future__ import annotations
-
 import posixpath
 from collections.abc import Mapping
 

@@ -1,7 +1,5 @@
 """Writes to volumes before a container has them, through helper containers."""
 
-from __future__ import annotations
-
 import io
 import tarfile
 from collections.abc import Iterator

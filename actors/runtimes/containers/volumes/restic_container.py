@@ -1,7 +1,5 @@
 """The helper container in which restic runs, with as much of this machine as it needs to behave as in a shell."""
 
-from __future__ import annotations
-
 import os
 import shutil
 from collections.abc import Mapping, Sequence

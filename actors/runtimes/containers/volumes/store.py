@@ -1,7 +1,5 @@
 """The volumes of a container engine: lists, removes, copies and backs them up."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from pathlib import Path
 

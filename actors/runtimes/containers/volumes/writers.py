@@ -1,7 +1,5 @@
 """Finds the running containers that write to volumes or directories, whoever has started them."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator, Mapping, Sequence
 from functools import cache
@@ -46,7 +44,7 @@ def _inspect_writer(api: EngineApi, writer: VolumeWriter) -> VolumeWriter:
     try:
         with api.client() as client:
             config = client.inspect_briefly(writer.name)["Config"]
-    except (CallHangs, EngineFailure):
+    except CallHangs, EngineFailure:
         return writer
     variables = [variable.partition("=") for variable in config.get("Env") or ()]
     return replace(writer, image=config.get("Image") or writer.image, env={name: value for name, _, value in variables})

@@ -1,7 +1,5 @@
 """Records which version of a service may run. The leader decides that (`admission/gate.py`), and its plans carry it."""
 
-from __future__ import annotations
-
 from ...tables.cluster_tables import ClusterTables
 from ...tables.pre_start import find_owner, stops_for_steps
 from ...tables.services import Service

@@ -3,8 +3,6 @@
 Only entries from before `Rules.VERSIONS_ARE_ADMITTED` need this.
 """
 
-from __future__ import annotations
-
 from ...rules import Rules
 from ...tables import exit_history
 from ...tables.cluster_tables import ClusterTables

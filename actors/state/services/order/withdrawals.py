@@ -4,8 +4,6 @@ Its previous version would meet their conditions, and they would start without t
 version is also the one before its update is rolled back. Any other keeps its spec, and waits for the next deployment.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ...specs.service import ServiceSpec

@@ -10,8 +10,6 @@ Hosts report this (`replicas/engine/start_evidence.py`). The verdict on a change
 same record.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ...rules import Rules

@@ -4,8 +4,6 @@ Such a service has an inferred restart policy (`parsing/compose/restarts.py`). O
 its later versions are not restarted, because a migration that fails halfway would change its data again and again.
 """
 
-from __future__ import annotations
-
 from ...tables import exit_history
 from ...tables.cluster_tables import ClusterTables
 from ...values.task_states import TaskState

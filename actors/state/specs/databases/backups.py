@@ -1,7 +1,5 @@
 """What the backups of a database need. The table of databases can grow, so none of this is used in `apply`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Sequence
 from itertools import pairwise

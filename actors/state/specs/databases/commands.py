@@ -1,7 +1,5 @@
 """Tells commands that start a database server from clients, dumps and shells. No log entry depends on this."""
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence

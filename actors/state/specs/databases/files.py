@@ -3,8 +3,6 @@
 A database's own lock does not stop a second server in another container: PostgreSQL's only names a process ID.
 """
 
-from __future__ import annotations
-
 import posixpath
 import re
 from collections.abc import Mapping, Sequence

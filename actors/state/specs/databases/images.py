@@ -1,7 +1,5 @@
 """The database images that we recognise. No log entry depends on this table, so it can grow without new rules."""
 
-from __future__ import annotations
-
 import msgspec
 
 

@@ -3,8 +3,6 @@
 `apply` must not use this, because the table of databases may grow.
 """
 
-from __future__ import annotations
-
 from msgspec.structs import replace
 
 from ..databases.files import find_database_files

@@ -4,8 +4,6 @@ These predicates give old log entries their meaning, so they must never change. 
 hosts, and for an update that was in progress during the upgrade. Today's rules are in `scheduling/replacement.py`.
 """
 
-from __future__ import annotations
-
 from typing import Protocol
 
 from msgspec.structs import replace

@@ -1,7 +1,5 @@
 """How rules up to 19 held an update back. Only entries from before `Rules.VERSIONS_ARE_ADMITTED` need this."""
 
-from __future__ import annotations
-
 from ...rules import Rules
 from ..pre_start import find_owner, stops_for_steps
 from ..services import Service, ServiceTable, has_failed, has_finished, list_jobs

@@ -1,7 +1,5 @@
 """A cluster in virtual time whose services have published ports."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the status says when a proxy has found a broken path."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

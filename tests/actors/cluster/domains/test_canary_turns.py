@@ -1,7 +1,5 @@
 """For how long the proxy is told that the versions of a service take turns."""
 
-from __future__ import annotations
-
 import pytest
 from port_yard import HTTP, PortYard
 

@@ -1,7 +1,5 @@
 """Which domains the HTTP health check of a replica gets to send."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

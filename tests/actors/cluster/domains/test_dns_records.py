@@ -1,7 +1,5 @@
 """Three hosts behind a NAT keep the records of a zone, and report where DNS sends visitors. In virtual time."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator, Sequence
 from typing import Any

@@ -1,7 +1,5 @@
 """A drain waits until visitors have left the host."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What the status says about replicas that run, but do not listen where their clients are sent."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

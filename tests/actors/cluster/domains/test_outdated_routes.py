@@ -1,7 +1,5 @@
 """Hosts do not serve outdated routes, and a new guard only counts once all reachable hosts enforce it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

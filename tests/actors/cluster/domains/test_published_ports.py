@@ -1,7 +1,5 @@
 """Published ports in virtual time: clients always reach running replicas while those are replaced."""
 
-from __future__ import annotations
-
 import pytest
 from port_yard import HTTP, PortYard
 

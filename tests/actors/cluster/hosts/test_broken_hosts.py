@@ -1,7 +1,5 @@
 """Hosts that stay up and stop working, in virtual time: what moves, what stays, and what the status says."""
 
-from __future__ import annotations
-
 import pytest
 from broken_hosts import BrokenHosts
 from cluster_hosts import identity

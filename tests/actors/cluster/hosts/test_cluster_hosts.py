@@ -1,7 +1,5 @@
 """One cluster on several hosts: each host answers every request, and no single loss stops the cluster."""
 
-from __future__ import annotations
-
 import random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Hosts that are far apart, lose packets or lack a processor keep their leader, and can elect another."""
 
-from __future__ import annotations
-
 import random
 from collections import deque
 from typing import Any

@@ -1,7 +1,5 @@
 """A host whose server is silent keeps its real replicas for ten seconds, and gets no new ones."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A host that was admitted, but never reaches the leader, is named in the status."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_hosts import ClusterHosts, identity
 

@@ -1,7 +1,5 @@
 """Hosts that join at the same moment all become voters, whoever leads by then."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_hosts import ClusterHosts
 

@@ -5,8 +5,6 @@ and an interruption that is shorter than the limit replaces nothing. RAFTYARD_SE
 RAFTYARD_CAMPAIGN=full tells 200.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

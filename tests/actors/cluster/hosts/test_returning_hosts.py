@@ -1,7 +1,5 @@
 """A host that returns does not stop a healthy replica before its successor runs, and gets replicas again later."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

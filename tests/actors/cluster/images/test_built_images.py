@@ -1,7 +1,5 @@
 """Builds come from the host that has made them, and stay for as long as a rollback can reach them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from random import Random
 from types import SimpleNamespace

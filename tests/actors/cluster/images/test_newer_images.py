@@ -1,7 +1,5 @@
 """Deploying the same spec again brings a newer image with the same name, to all replicas and on all machines."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Images of private registries, and images without a registry, on all hosts of a cluster."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard

@@ -1,7 +1,5 @@
 """Images are kept on two hosts, and `plan loss` says so while one that no registry has is not."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

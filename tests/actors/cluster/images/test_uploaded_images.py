@@ -1,7 +1,5 @@
 """Clients upload images: only what the cluster lacks, within limits, and without leaving anything behind."""
 
-from __future__ import annotations
-
 import gzip
 import json
 from collections.abc import Callable, Iterator

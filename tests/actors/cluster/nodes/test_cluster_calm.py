@@ -4,8 +4,6 @@ The links are late by up to 5 ms, each message by another time. Six hours of vir
 campaigns, ten days with RAFTYARD_CAMPAIGN=full; each day takes about 75 CPU-seconds.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """When a drain is done, and what its machine still has."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.messages import ORCHESTRATOR, cluster_actor

@@ -1,7 +1,5 @@
 """The leader as reported by the front door: lost leaders, two leaders, isolated followers, crashes."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

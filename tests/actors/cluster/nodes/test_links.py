@@ -1,7 +1,5 @@
 """Links between nodes can be cut, slow, lossy or narrow, and count their messages."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

@@ -3,8 +3,6 @@
 Each runs in a process of its own, whose largest size in memory is what the system measured.
 """
 
-from __future__ import annotations
-
 import json
 import os
 import resource

@@ -1,7 +1,5 @@
 """Nodes come, go and fall silent: replicas move at once, and only as many as must."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 from ports_of_others import PortsOfOthers

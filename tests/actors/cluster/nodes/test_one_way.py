@@ -1,7 +1,5 @@
 """Links that are cut in one direction, and what survives a crash of the front door."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

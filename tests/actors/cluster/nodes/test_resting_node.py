@@ -1,7 +1,5 @@
 """A leader at rest leaves out ticks, and still meets its deadlines."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

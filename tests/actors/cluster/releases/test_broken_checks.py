@@ -1,7 +1,5 @@
 """A health check that cannot run restarts nothing, but does not satisfy `service_healthy`."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What visitors get during good and bad releases of a stack that `raftyard up` deploys, and what is said about them."""
 
-from __future__ import annotations
-
 from contextlib import contextmanager
 
 import pytest

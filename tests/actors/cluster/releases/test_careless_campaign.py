@@ -1,8 +1,6 @@
 """Renames, wrong files, forgotten profiles and variables, removals, rollbacks and overlapping deployments, while hosts
 fail. `careless_checks.py` says what must hold. RAFTYARD_SEED repeats a story; RAFTYARD_CAMPAIGN=full tells 100."""
 
-from __future__ import annotations
-
 import os
 import random
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """Dangers and effects that only follow from what a stack has had before, which the operator's campaign has found."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors import requests as r

@@ -1,7 +1,5 @@
 """What deployments say about replicas that do not start, and about the failure of a host."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

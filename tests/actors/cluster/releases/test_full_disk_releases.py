@@ -1,7 +1,5 @@
 """A replica that a full disk refuses is no failure of its release."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """A deployment repeats a job whose files have changed or that it names, and a one-off task that fails runs once."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

@@ -1,7 +1,5 @@
 """A service that leaves the file stays until the release has worked, and hands its clients over."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.parsing.compose.like_compose import FINDINGS

@@ -1,7 +1,5 @@
 """Deployments and rollbacks do not interrupt migrations, whether a job runs them or an application at its start."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

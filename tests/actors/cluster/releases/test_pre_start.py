@@ -1,7 +1,5 @@
 """The `pre_start` steps of a service run once and in order before each of its versions."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 from typing import Any
 

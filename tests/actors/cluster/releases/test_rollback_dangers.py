@@ -1,7 +1,5 @@
 """Every kind of rollback names its dangers, and the server refuses those that could cost data or open access."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors import requests as r

@@ -1,7 +1,5 @@
 """The output of replicas that have ended, on whichever host they were."""
 
-from __future__ import annotations
-
 import pytest
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard

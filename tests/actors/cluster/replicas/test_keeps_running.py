@@ -1,7 +1,5 @@
 """What ran keeps running: through engine restarts, updates whose image is slow or missing, and odd health checks."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

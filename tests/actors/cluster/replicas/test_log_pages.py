@@ -1,7 +1,5 @@
 """Long logs from several hosts and engines."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Any

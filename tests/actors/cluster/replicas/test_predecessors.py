@@ -1,8 +1,6 @@
 """Nodes of one machine share its engine. If one of them fails, its replicas are still running, and no second database
 writes to the same files."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

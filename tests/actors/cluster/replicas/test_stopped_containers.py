@@ -1,7 +1,5 @@
 """Stopped and finished replicas keep their containers, so that Docker considers their volumes in use."""
 
-from __future__ import annotations
-
 import pytest
 from engine_yard import EngineYard
 from kept_shop import LIKE, KeptShop

@@ -1,8 +1,6 @@
 """The lives of tasks and the comings and goings of nodes, as SwarmKit has them: what moves forward, what is replaced,
 and what is left alone."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import numpy as np

@@ -1,7 +1,5 @@
 """Usage and autoscaling in a whole cluster: what agents report and what the leader decides, on both clocks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

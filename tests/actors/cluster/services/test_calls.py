@@ -1,7 +1,5 @@
 """Service calls: in order, merged while they wait, each executed once, whatever happens to leaders."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard, History
 

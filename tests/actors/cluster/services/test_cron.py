@@ -1,7 +1,5 @@
 """Cron services in a whole cluster: they run on time whoever leads, and on both clocks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from datetime import UTC, datetime
 from typing import Any

@@ -1,7 +1,5 @@
 """The document that users edit has none of our internal fields, and saving it unedited changes nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """What the keys for the engine mean for placement and updates."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Plans, asked of a whole cluster: nothing changes, and what was planned is what then happens."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

@@ -1,7 +1,5 @@
 """Priorities in a complete cluster: which services are placed first, and which are preempted if that is enabled."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

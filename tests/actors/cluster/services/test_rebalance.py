@@ -1,7 +1,5 @@
 """Rebalancing a whole cluster: asked for, carried out, watched, stopped, while leaders and nodes come and go."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

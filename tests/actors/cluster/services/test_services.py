@@ -1,7 +1,5 @@
 """Services and nodes as resources: asked of a whole cluster, while leaders come and go."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

@@ -1,7 +1,5 @@
 """Stacks, deployed to a whole cluster: as one entry of the log, with what is ignored told."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard
 

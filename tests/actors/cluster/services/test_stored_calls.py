@@ -1,7 +1,5 @@
 """A service call that was accepted is executed once and in order, whatever happens to the server that accepted it."""
 
-from __future__ import annotations
-
 import pytest
 from checked_yard import CheckedYard, History
 

@@ -1,7 +1,5 @@
 """Removed services keep their definition and anonymous volumes for seven days, and a stack can be rolled back."""
 
-from __future__ import annotations
-
 import pytest
 from engine_yard import EngineYard
 

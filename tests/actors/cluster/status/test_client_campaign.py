@@ -4,8 +4,6 @@ Judged by simulated clients of every host: once they have failed for 15 s, no ho
 within 30 s after the recovery. RAFTYARD_SEED repeats one story; RAFTYARD_CAMPAIGN=full tells 50.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """Every event is in the event log exactly once, even if nodes are lost before or after they report it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

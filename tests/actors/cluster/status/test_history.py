@@ -1,7 +1,5 @@
 """Changes, problems and decisions outlast restarts and elections, on every host and within their limits."""
 
-from __future__ import annotations
-
 import msgspec
 import pytest
 from checked_yard import CheckedYard

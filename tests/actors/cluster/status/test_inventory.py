@@ -1,7 +1,5 @@
 """The lists of machines, volumes and domains say what an operator worries about, also after the loss of a host."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

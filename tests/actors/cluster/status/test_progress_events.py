@@ -1,7 +1,5 @@
 """Events that save programs from polling: elections, votes, commits, truncated logs, faults of links, who waits."""
 
-from __future__ import annotations
-
 from itertools import pairwise
 
 import pytest

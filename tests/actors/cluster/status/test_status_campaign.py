@@ -4,8 +4,6 @@ On every host, the status is well within 30 s after everything has recovered. An
 of notifications has sent a message if any host could. RAFTYARD_SEED repeats one story; RAFTYARD_CAMPAIGN=full tells 60.
 """
 
-from __future__ import annotations
-
 import os
 import random
 

@@ -1,7 +1,5 @@
 """A shop with a database, and where its replicas and data are."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from cluster_hosts import ClusterHosts

@@ -1,7 +1,5 @@
 """What backups and restores do about the volumes that an image declares."""
 
-from __future__ import annotations
-
 import pytest
 from protected_volumes import Protected
 

@@ -4,8 +4,6 @@ Machines lose their disks, and users move, restore and cancel at any time. What 
 checked after every tenth of a second. RAFTYARD_SEED repeats one story; RAFTYARD_CAMPAIGN=full tells 500.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

@@ -1,7 +1,5 @@
 """What a deployment adds to the settings of backups, and which gaps in backups the status reports."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import msgspec

@@ -1,7 +1,5 @@
 """A restore stops nothing before it has found its backup, and what it has undone does not come back."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The cluster itself is backed up on a schedule, and comes back on one new machine with its volumes."""
 
-from __future__ import annotations
-
 import gzip
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """A backup from which restic has cut lost data is marked, is not chosen, and is only restored with consent."""
 
-from __future__ import annotations
-
 import pytest
 from msgspec.structs import replace
 from protected_volumes import Protected

@@ -1,7 +1,5 @@
 """A writable directory of a host keeps its replicas there, like a volume. Each node has a simulated engine."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Replicas, restores and moves wait for a directory that must exist, instead of creating it."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Moved volumes contain everything that replicas have written, on simulated engines."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A volume that is new to a cluster and has backups waits for a decision, whatever files it has."""
 
-from __future__ import annotations
-
 import pytest
 from protected_volumes import Protected
 

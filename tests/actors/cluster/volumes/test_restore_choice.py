@@ -1,7 +1,5 @@
 """Which backup is restored if nobody names one."""
 
-from __future__ import annotations
-
 import pytest
 from protected_volumes import Protected
 

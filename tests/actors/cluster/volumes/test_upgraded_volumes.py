@@ -1,7 +1,5 @@
 """Older versions started databases without their data. After an upgrade, nothing is guessed, and nothing is lost."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Volumes are backed up on a schedule, and `status` says when that fails. Each node has an engine of its own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

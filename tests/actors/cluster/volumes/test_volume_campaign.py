@@ -5,8 +5,6 @@ volumes, and no volume is written on two hosts at once. RAFTYARD_SEED repeats on
 1,000.
 """
 
-from __future__ import annotations
-
 import os
 
 import pytest

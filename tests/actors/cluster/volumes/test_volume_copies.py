@@ -1,7 +1,5 @@
 """Volumes that exist on engines are found, listed and deleted. Each node has an engine of its own."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

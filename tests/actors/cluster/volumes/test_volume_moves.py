@@ -1,7 +1,5 @@
 """The data of a service moves to another host, whoever leads meanwhile and whatever fails."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

@@ -1,7 +1,5 @@
 """No replica starts on data to which somebody unexpected writes, and declared sharing keeps working."""
 
-from __future__ import annotations
-
 import pytest
 from engine_yard import EngineYard
 

@@ -1,7 +1,5 @@
 """A database on several hosts never starts without its data."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

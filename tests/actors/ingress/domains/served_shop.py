@@ -1,7 +1,5 @@
 """A shop behind the real HAProxy and the real proxy, whose replicas hang up when they are asked to."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """How often an ACME authority is asked, compared with the limits of Let's Encrypt."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

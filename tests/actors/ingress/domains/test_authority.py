@@ -1,7 +1,5 @@
 """Certificates of the cluster's own authority."""
 
-from __future__ import annotations
-
 import time
 
 from raftyard.actors.ingress.domains.issuer import LocalIssuer

@@ -1,7 +1,5 @@
 """A download that its replica breaks off looks broken to the visitor, whichever version HAProxy has."""
 
-from __future__ import annotations
-
 import socket
 import ssl
 import subprocess

@@ -1,7 +1,5 @@
 """Certificates from an ACME authority, with a script in certbot's place."""
 
-from __future__ import annotations
-
 import shutil
 import time
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """The dashboard's domain belongs to no service, and users learn which domains browsers will not trust."""
 
-from __future__ import annotations
-
 import random
 from collections.abc import Iterator
 from typing import Any

@@ -1,7 +1,5 @@
 """Which DNS records are ours, which addresses they get, and which settings are accepted."""
 
-from __future__ import annotations
-
 import configparser
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """Domains on virtual time: what front doors and the PortPublisher say reaches the web server."""
 
-from __future__ import annotations
-
 import errno
 from collections.abc import Collection, Mapping, Sequence
 

@@ -1,7 +1,5 @@
 """A request to a domain is executed once, even if its replica hangs up."""
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Iterator
 from contextlib import closing

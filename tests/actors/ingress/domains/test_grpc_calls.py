@@ -1,7 +1,5 @@
 """A real gRPC client and server, with HAProxy and the proxy between them."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

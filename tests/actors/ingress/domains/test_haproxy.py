@@ -1,7 +1,5 @@
 """HAProxy as browsers see it, on loopback and free ports."""
 
-from __future__ import annotations
-
 import errno
 import os
 import shutil

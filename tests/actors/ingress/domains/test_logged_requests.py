@@ -1,7 +1,5 @@
 """What the real HAProxy writes to the request log."""
 
-from __future__ import annotations
-
 import os
 import signal
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What the health URL of the first of three hosts answers."""
 
-from __future__ import annotations
-
 import pytest
 
 from raftyard.actors.ingress.domains.readiness import LostHost, Readiness

@@ -1,7 +1,5 @@
 """Compression, headers and the page for status 503, with the real HAProxy and the real proxy."""
 
-from __future__ import annotations
-
 import gzip
 import socket
 import ssl

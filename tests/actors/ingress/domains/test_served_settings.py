@@ -1,7 +1,5 @@
 """The settings of domains as visitors see them, from the spec to one real HAProxy on loopback."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import socket

@@ -1,7 +1,5 @@
 """Certificates that users bring: what is accepted, and from which files."""
 
-from __future__ import annotations
-
 import codecs
 import textwrap
 import time

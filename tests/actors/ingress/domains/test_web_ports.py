@@ -1,7 +1,5 @@
 """The web ports have one owner. Raftyard's web server leaves them to a stack or a program that had them first."""
 
-from __future__ import annotations
-
 import random
 import socket
 from collections.abc import Iterator

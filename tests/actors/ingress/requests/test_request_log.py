@@ -1,7 +1,5 @@
 """The files of the request log: what is stored, within which bounds, and how the logs of hosts are read and merged."""
 
-from __future__ import annotations
-
 import os
 from pathlib import Path
 from typing import Any

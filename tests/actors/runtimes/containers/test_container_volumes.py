@@ -1,7 +1,5 @@
 """The volumes of containers, as their engine lists them."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Which containers have ended because their engine stopped, from what Docker and Podman tell."""
 
-from __future__ import annotations
-
 from contextlib import nullcontext
 from types import SimpleNamespace
 from typing import Any

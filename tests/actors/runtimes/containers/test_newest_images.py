@@ -1,7 +1,5 @@
 """Which image a name means, which of them are removed, and which stay, for each kind of image store."""
 
-from __future__ import annotations
-
 import time
 from pathlib import Path
 from typing import Any

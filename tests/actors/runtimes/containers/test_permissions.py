@@ -1,7 +1,5 @@
 """A permission allows one thing for one stack, wherever links lead later."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

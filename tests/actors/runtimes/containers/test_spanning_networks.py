@@ -1,7 +1,5 @@
 """Networks that span all hosts: their addresses, and the names in them. `tests/engines` has real ones."""
 
-from __future__ import annotations
-
 import socket
 import struct
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The list of releases is true, and does not change its mind about a failure."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from raftyard.actors.errors import NotFound

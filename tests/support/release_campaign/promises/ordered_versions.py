@@ -1,8 +1,6 @@
 """A version only starts after everything that it needs, directly or not, has met its condition with the version that
 was wanted together with it. A failure does not end that wait, and neither does a rollback of the needed service."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass
 

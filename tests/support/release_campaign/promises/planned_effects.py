@@ -1,7 +1,5 @@
 """What a change does was in its plan. No data, guard or closed port is given up without a danger."""
 
-from __future__ import annotations
-
 from collections import Counter
 from typing import Any
 

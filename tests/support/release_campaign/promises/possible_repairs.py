@@ -1,8 +1,6 @@
 """Whatever has happened before, a change without a flaw succeeds, and what was turned off can be turned on again. A
 change that cannot succeed fails, instead of letting the operator wait."""
 
-from __future__ import annotations
-
 from ..changes import OperatorChange
 from ..roles import CRON, SERVERS, role_of
 from ..world import SeenContainer, ShopWorld

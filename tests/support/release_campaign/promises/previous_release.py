@@ -1,8 +1,6 @@
 """What served before a release still serves after its failure, and recovers from a crash, unless the plan said that
 it stops first and is not rolled back."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..changes import OperatorChange

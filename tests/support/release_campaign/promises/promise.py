@@ -1,8 +1,6 @@
 """What all checkers have in common. They know what the operator did and was told, and what the hosts really have. They
 import none of Raftyard's rules, and read none of its state."""
 
-from __future__ import annotations
-
 from ..changes import OperatorChange
 from ..world import ShopWorld
 

@@ -1,7 +1,5 @@
 """What is removed ends, and what is listed can be restored."""
 
-from __future__ import annotations
-
 from ..changes import OperatorChange
 from ..roles import NAMES, STACK, STEP_SUFFIX, role_of
 from ..world import ShopWorld

@@ -1,8 +1,6 @@
 """No volume gets a second writer, an older program, or an empty start without consent. Once a `pre_start` step has
 opened the volume of its service, that service only starts with the step's version, and after its success."""
 
-from __future__ import annotations
-
 from raftyard.actors.runtimes.simulated.volumes import VolumeUse
 
 from ..changes import OperatorChange

@@ -1,7 +1,5 @@
 """New code never runs on an old schema."""
 
-from __future__ import annotations
-
 from ..changes import OperatorChange
 from ..roles import JOBS, role_of
 from ..world import ShopWorld

@@ -1,7 +1,5 @@
 """Success means that the requested version serves. A settled "All is well" means that all services do."""
 
-from __future__ import annotations
-
 from raftyard.actors.requests import DescribeHealth
 
 from ..changes import OperatorChange

@@ -1,8 +1,6 @@
 """No update or restart stops a running job, or a healthy server that the job needs. What the operator stops, ends at
 once."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..changes import OperatorChange, WantedStack
