@@ -2,14 +2,11 @@
 
 import math
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from .errors import Unavailable
 
-Result = TypeVar("Result")
 
-
-def poll_until_timeout(
+def poll_until_timeout[Result](
     read: Callable[[bool], Result],
     timeout_s: float,
     *,

@@ -1,12 +1,9 @@
 """Long work as generators that yield every few ms, so that a node can do other things in between."""
 
 from collections.abc import Generator
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def finished(slices: Generator[None, None, T]) -> T:
+def finished[T](slices: Generator[None, None, T]) -> T:
     """Run such a generator to its end without pausing, and return its result."""
     while True:
         try:

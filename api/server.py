@@ -21,7 +21,7 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from waitress.server import TcpWSGIServer  # type: ignore[import-untyped]
 
@@ -40,7 +40,6 @@ if TYPE_CHECKING:
 
     from .listening.encrypted_connection import ServerCertificate
 
-T = TypeVar("T")
 
 MAX_BODY_BYTES = 1 << 20
 MAX_HEADER_BYTES = 32 << 10
@@ -184,7 +183,7 @@ class Server:
 
         return tagged
 
-    def _in_loop(self, work: Callable[[], T]) -> T:
+    def _in_loop[T](self, work: Callable[[], T]) -> T:
         """Call `work` on the loop's thread, which owns the map, and return its result or raise its exception."""
         with self._lock:
             if self._loop_thread.ident is None or self._has_ended:
@@ -272,7 +271,7 @@ def _channel_class(certificate: ServerCertificate | None) -> type[Channel]:
     return EncryptableChannel
 
 
-def _settle(done: Future[T], work: Callable[[], T]) -> None:
+def _settle[T](done: Future[T], work: Callable[[], T]) -> None:
     try:
         done.set_result(work())
     except BaseException as error:

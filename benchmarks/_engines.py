@@ -93,7 +93,7 @@ def simpy_timers(actors: int) -> World:
     """`actors` processes that sleep."""
     import simpy
 
-    def sleep(environment: Any) -> Generator[Any, Any, None]:
+    def sleep(environment: Any) -> Generator[Any, Any]:
         while True:
             yield environment.timeout(1.0)
 
@@ -115,7 +115,7 @@ def simpy_ping_pong(events: int) -> tuple[int, float]:
     catches = max(1, events // (2 * PAIRS))
     environment = simpy.Environment()
 
-    def play(own: Any, partner: Any) -> Generator[Any, Any, None]:
+    def play(own: Any, partner: Any) -> Generator[Any, Any]:
         for _ in range(catches):
             ball = yield own.get()
             partner.put(ball)  # Like our senders, it does not wait.

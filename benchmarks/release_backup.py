@@ -15,7 +15,7 @@ from http.client import HTTPException
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from threading import Event, Thread
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from . import Options, UsageError, number, sample, talk
 from ._server import ROOT, Server
@@ -37,7 +37,6 @@ _ADD_FILES = """cd /var/lib/postgresql/data && for n in $(seq "$1"); do
 done"""
 _TEXT = "repeat(md5(random()::text) || md5(random()::text), 16)"
 _SOME_ROWS = "array(select (random() * (select max(n) from orders))::int from generate_series(1, 10))"
-T = TypeVar("T")
 
 
 class Workload(NamedTuple):
@@ -125,7 +124,7 @@ class Shop:
 
 
 @contextmanager
-def repeating(measure: Callable[[], T], every_s: float) -> Iterator[list[T]]:
+def repeating[T](measure: Callable[[], T], every_s: float) -> Iterator[list[T]]:
     """Call a function again and again in the background, and collect its results."""
     results: list[T] = []
     is_over = Event()

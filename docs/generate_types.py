@@ -20,14 +20,10 @@ SPECS = '''"""The dictionaries that `Client.update` and `Client.settings` take. 
 Only type checkers use them. None resets a field, and docs/services.md explains each.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping, Sequence
 from typing import Literal, Required, TypedDict
 '''
 SETTINGS = '''"""The settings that `Yard` takes as further arguments. Written by docs/generate.py, for type checkers."""
-
-from __future__ import annotations
 
 from typing import Literal, TypedDict
 

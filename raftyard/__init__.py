@@ -7,7 +7,7 @@ import typing
 
 # This is the only check of Python's version: setup.py runs this module, and everything else imports it first, even in a
 # clone that was updated after its installation. The module's syntax must therefore remain valid in Python 3.6.
-if sys.version_info < (3, 15):
+if sys.version_info < (3, 15):  # noqa: UP036
     raise SystemExit(
         f"Raftyard needs Python 3.15 or later, not {sys.version_info[0]}.{sys.version_info[1]}; create an environment "
         "with `pipx run uv venv --clear --seed --python 3.15`, and install Raftyard with `.venv/bin/pip`."

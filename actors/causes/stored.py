@@ -11,15 +11,13 @@ import re
 import shlex
 from functools import cache
 from string import Formatter
-from typing import Any, TypeVar, get_type_hints
+from typing import Any, get_type_hints
 
 import msgspec
 
 from . import kinds
 from .core import STORAGE_FULL
 from .kinds import Allowance, Cause, NotAllowed, Quote
-
-_Kind = TypeVar("_Kind", bound=Cause)
 
 FORMATS: dict[type[Cause], tuple[str, ...]] = {
     kinds.PausedByRequest: ("paused by request; resume it, or change the service",),
@@ -88,7 +86,7 @@ def encode(cause: Cause) -> str:
     return next(form for form in FORMATS[type(cause)] if all(name in form for name in needed)).format_map(fields)
 
 
-def decode(text: str, kind: type[_Kind]) -> _Kind | None:
+def decode[Kind: Cause](text: str, kind: type[Kind]) -> Kind | None:
     """Return the cause that a text stands for, if it is of this kind, which must have a format."""
     if kind is NotAllowed:
         return _decode_refusal(text)  # type: ignore[return-value]

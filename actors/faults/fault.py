@@ -1,9 +1,7 @@
 """A fault that can be undone, and that may overlap with others."""
 
 from collections.abc import Callable, Iterable
-from typing import Any, Self, TypeVar
-
-_Key = TypeVar("_Key")
+from typing import Any, Self
 
 
 class Fault:
@@ -41,7 +39,7 @@ class Fault:
         self.undo()
 
 
-def released(held: dict[_Key, dict[int, Any]], keys: Iterable[_Key], number: int) -> list[_Key]:
+def released[Key](held: dict[Key, dict[int, Any]], keys: Iterable[Key], number: int) -> list[Key]:
     """End the fault with this number. Returns the nodes or links that no other fault affects."""
     ended = [key for key in keys if number in held.get(key, {})]
     for key in ended:

@@ -1,14 +1,12 @@
 """Selection: the nodes or links of a fault, which remember the words that have selected them."""
 
 from collections.abc import Iterable, Mapping
-from typing import TypeVar
 
-Item = TypeVar("Item")
 Words = dict[str, list[str]]
 """The nodes that words such as `leader` have selected."""
 
 
-class Selection(list[Item]):
+class Selection[Item](list[Item]):
     """A list of nodes or links, each of which occurs once. It takes over the `words` of the lists in `based_on`."""
 
     def __init__(

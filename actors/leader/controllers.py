@@ -1,7 +1,6 @@
 """Lists the controllers of a leader. A new part of the leader is a `Controller` and one line here."""
 
 from collections import defaultdict
-from typing import TypeVar
 
 from ..messages import VolumeJob
 from .assignments import Assigner
@@ -31,8 +30,6 @@ from .view import ViewPublisher
 from .volumes.backups import VolumeBackups
 from .volumes.directories import DirectorySearch
 from .volumes.moves import VolumeMoves
-
-Added = TypeVar("Added", bound=Controller)
 
 
 class Controllers:
@@ -68,7 +65,7 @@ class Controllers:
         self.add(Voters(term, self.heartbeats))
         self.add(ViewPublisher(term))
 
-    def add(self, controller: Added) -> Added:
+    def add[Added: Controller](self, controller: Added) -> Added:
         """Append a controller, and return it."""
         for name, method in vars(Controller).items():
             if callable(method) and getattr(type(controller), name) is not method:

@@ -3,7 +3,7 @@ its errors."""
 
 from collections.abc import Callable
 from inspect import signature
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 import msgspec
 
@@ -50,7 +50,6 @@ class CannotRunNow(CannotRun):
 
 METHODS = ("apply", "read", "snapshot", "restore")
 
-_Result = TypeVar("_Result")
 
 _encode = msgspec.msgpack.Encoder().encode
 _decode = msgspec.msgpack.Decoder().decode
@@ -342,7 +341,7 @@ class VersionedMachine:
         return is_able
 
 
-def _calling(name: str, call: Callable[[], _Result]) -> _Result:
+def _calling[Result](name: str, call: Callable[[], Result]) -> Result:
     """Call the user's code other than `apply` and `read`, and turn an exception into CannotRun, because it would
     usually occur again on every attempt."""
     try:

@@ -6,7 +6,7 @@ Errors contain the exact position of the wrong value, and describe valid ones.
 import re
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import Any, Literal, TypeVar, get_args, get_origin
+from typing import Any, Literal, get_args, get_origin
 
 import msgspec
 
@@ -34,10 +34,10 @@ _WRONG_TYPE = re.compile(r"Expected `([\w |]+)`, got `(\w+)`")
 _BOUND = re.compile(r"Expected `(\w+)`(?: of length)? ([<>])= (\S+)")
 _PATTERN = re.compile(r"Expected `str` matching regex (.*)")
 
-Struct = TypeVar("Struct", bound=msgspec.Struct)
 
-
-def converted(body: object, kind: type[Struct], example: str = "", also: Iterable[str] = ()) -> Struct:
+def converted[Struct: msgspec.Struct](
+    body: object, kind: type[Struct], example: str = "", also: Iterable[str] = ()
+) -> Struct:
     """Convert a decoded JSON body to a struct. Raises InvalidCall. `also` lists fields that are valid elsewhere in the
     body, and are used for suggestions."""
     advice = f"send for example {example}" if example else ""

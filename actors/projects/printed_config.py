@@ -52,7 +52,7 @@ def restore_line_breaks(value: Any, from_json: Any) -> Any:
         case dict(), dict():
             return {key: restore_line_breaks(item, from_json.get(key)) for key, item in value.items()}
         case list(), list() if len(value) == len(from_json):
-            return list(map(restore_line_breaks, value, from_json))
+            return list(map(restore_line_breaks, value, from_json, strict=True))
         case str(), str() if from_json == f"\n{value}":
             return from_json
     return value

@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 # --- Membership ---
 
 
-def on_add_learner(raft: "Raft", event: AddLearner) -> None:
+def on_add_learner(raft: Raft, event: AddLearner) -> None:
     """Add a member as a learner, so that nothing has to wait for it while it has no data (§4.2.1)."""
     now = raft.membership
     reason = _objection(raft)
@@ -36,7 +36,7 @@ def on_add_learner(raft: "Raft", event: AddLearner) -> None:
     _change(raft, event.ref, reason, wanted)
 
 
-def on_promote_learner(raft: "Raft", event: PromoteLearner) -> None:
+def on_promote_learner(raft: Raft, event: PromoteLearner) -> None:
     now = raft.membership
     reason = _objection(raft)
     if not reason:
@@ -48,7 +48,7 @@ def on_promote_learner(raft: "Raft", event: PromoteLearner) -> None:
     _change(raft, event.ref, reason, wanted)
 
 
-def on_remove_member(raft: "Raft", event: RemoveMember) -> None:
+def on_remove_member(raft: Raft, event: RemoveMember) -> None:
     now = raft.membership
     reason = _objection(raft)
     if not reason:
@@ -60,7 +60,7 @@ def on_remove_member(raft: "Raft", event: RemoveMember) -> None:
     _change(raft, event.ref, reason, Membership(voters=voters, learners=learners))
 
 
-def on_change_membership(raft: "Raft", event: ChangeMembership) -> None:
+def on_change_membership(raft: Raft, event: ChangeMembership) -> None:
     """Change the membership to the requested one. If more than one voter changes, the old and the new voters decide
     together until the change is committed (§4.3)."""
     now = raft.membership
@@ -71,7 +71,7 @@ def on_change_membership(raft: "Raft", event: ChangeMembership) -> None:
     _change(raft, event.ref, reason, wanted)
 
 
-def _objection_to_set(raft: "Raft", event: ChangeMembership) -> str:
+def _objection_to_set(raft: Raft, event: ChangeMembership) -> str:
     now = raft.membership
     wanted = event.voters + event.learners
     if not event.voters:
@@ -89,7 +89,7 @@ def _objection_to_set(raft: "Raft", event: ChangeMembership) -> str:
     return ""
 
 
-def leave_joint(raft: "Raft") -> None:
+def leave_joint(raft: Raft) -> None:
     """Once the joint membership is committed, propose the final one, in which the new voters decide alone. Whichever
     member leads at that time does this."""
     joint = raft.membership
@@ -97,7 +97,7 @@ def leave_joint(raft: "Raft") -> None:
         _append_membership(raft, Membership(voters=joint.voters, learners=joint.learners))
 
 
-def _objection(raft: "Raft") -> str:
+def _objection(raft: Raft) -> str:
     """Say why the membership cannot change now, if it cannot.
 
     There is only one change at a time, and none before the leader has committed an entry of its own term. Otherwise,
@@ -113,7 +113,7 @@ def _objection(raft: "Raft") -> str:
     return ""
 
 
-def _change(raft: "Raft", ref: int, reason: str, wanted: Membership) -> None:
+def _change(raft: Raft, ref: int, reason: str, wanted: Membership) -> None:
     if reason:
         roles.refuse(raft, ref, reason)
         return
@@ -121,7 +121,7 @@ def _change(raft: "Raft", ref: int, reason: str, wanted: Membership) -> None:
     raft.news.append(Accepted(ref=ref, term=raft.term, index=index, count=1))
 
 
-def _append_membership(raft: "Raft", wanted: Membership) -> int:
+def _append_membership(raft: Raft, wanted: Membership) -> int:
     index = raft.log.last_index + 1
     # Takes effect before it is sent, so that an added learner receives its own addition, and a leaving one its
     # removal.
@@ -137,7 +137,7 @@ def _without(members: tuple[str, ...], member: str) -> tuple[str, ...]:
     return tuple([other for other in members if other != member])
 
 
-def is_caught_up(raft: "Raft", progress: Progress) -> bool:
+def is_caught_up(raft: Raft, progress: Progress) -> bool:
     """Whether a member has nearly caught up and knows who votes. Otherwise, it would count as a voter, but would refuse
     every request for its vote."""
     if progress.state is not ProgressState.REPLICATE or progress.match < raft.membership.index:
@@ -145,7 +145,7 @@ def is_caught_up(raft: "Raft", progress: Progress) -> bool:
     return raft.log.last_index - progress.match <= raft.config.caught_up_entries
 
 
-def enter(raft: "Raft", membership: Membership) -> None:
+def enter(raft: Raft, membership: Membership) -> None:
     """Put a membership into effect: either a new one, or the previous one after a change was removed from the log."""
     raft.membership = membership
     raft.news.append(MembershipChanged(membership=membership))
@@ -161,7 +161,7 @@ def enter(raft: "Raft", membership: Membership) -> None:
         roles.settle(raft)
 
 
-def on_membership_committed(raft: "Raft") -> None:
+def on_membership_committed(raft: Raft) -> None:
     """Finish a committed change of membership. Removed members get one last heartbeat, which informs them. If the
     leader itself was removed, it transfers its leadership (§4.2.2)."""
     replication.broadcast_heartbeat(raft)
@@ -183,7 +183,7 @@ TransferRefusal = Literal[
 """The reasons for refusing a transfer. They are codes that other hosts read, not messages for users."""
 
 
-def on_transfer(raft: "Raft", event: TransferLeadership) -> None:
+def on_transfer(raft: Raft, event: TransferLeadership) -> None:
     reason = _objection_to_transfer(raft, event.target)
     target = event.target or furthest_voter(raft)
     if not reason and target is None:
@@ -194,7 +194,7 @@ def on_transfer(raft: "Raft", event: TransferLeadership) -> None:
     hand_over(raft, target, event.ref)
 
 
-def hand_over(raft: "Raft", target: str, ref: int) -> None:
+def hand_over(raft: Raft, target: str, ref: int) -> None:
     """Start a transfer: no proposals are accepted until the target leads or the transfer is given up."""
     raft.transfer_target = target
     raft.transfer_ref = ref
@@ -204,7 +204,7 @@ def hand_over(raft: "Raft", target: str, ref: int) -> None:
     hand_over_if_ready(raft)
 
 
-def _objection_to_transfer(raft: "Raft", target: str | None) -> TransferRefusal:
+def _objection_to_transfer(raft: Raft, target: str | None) -> TransferRefusal:
     if not raft.is_leader:
         return "no leader" if raft.leader is None else "not leader"
     if raft.transfer_target is not None:
@@ -216,7 +216,7 @@ def _objection_to_transfer(raft: "Raft", target: str | None) -> TransferRefusal:
     return ""
 
 
-def hand_over_if_ready(raft: "Raft") -> None:
+def hand_over_if_ready(raft: Raft) -> None:
     """Tell the target of a transfer to start an election, if it has our complete log. Until then, it receives the
     missing entries."""
     target = raft.transfer_target
@@ -228,14 +228,14 @@ def hand_over_if_ready(raft: "Raft") -> None:
         _send_timeout_now(raft, target)
 
 
-def abort_transfer(raft: "Raft") -> None:
+def abort_transfer(raft: Raft) -> None:
     """Give up a transfer whose target did not take over within an election timeout. This member remains the leader."""
     raft.transfer_target = None
     raft.give_up_ns = NEVER_NS
     roles.refuse(raft, raft.transfer_ref, "transfer timed out")
 
 
-def furthest_voter(raft: "Raft") -> str | None:
+def furthest_voter(raft: Raft) -> str | None:
     """Return the other voter with the longest log. Ties go to the requested target of a transfer, then to the voter
     that responded last, then to the first one."""
     best: str | None = None
@@ -250,7 +250,7 @@ def furthest_voter(raft: "Raft") -> str | None:
     return best
 
 
-def _send_timeout_now(raft: "Raft", to: str) -> None:
+def _send_timeout_now(raft: Raft, to: str) -> None:
     # Whenever this arrives, voters respond although they hear from this leader, so its lease is no longer valid.
     raft.lease.is_void = True
     raft.out.append(

@@ -28,7 +28,7 @@ if TYPE_CHECKING:
     from .core import Raft
 
 
-def first_deadline(raft: "Raft") -> int:
+def first_deadline(raft: Raft) -> int:
     """Return the first election deadline after a start. A sole voter starts its election immediately, because it need
     not wait for others. A member without a vote never starts one."""
     if raft.role is Role.LEARNER:
@@ -41,7 +41,7 @@ def first_deadline(raft: "Raft") -> int:
     return raft.timer_ns
 
 
-def on_forget_leader(raft: "Raft", event: ForgetLeader) -> None:
+def on_forget_leader(raft: Raft, event: ForgetLeader) -> None:
     """Forget the current leader, and start a pre-vote if the event asks for a campaign. This does nothing if there is
     no leader or this member leads, or with lease reads, because a lease is always respected until it ends."""
     if raft.leader in (None, raft.member) or raft.config.lease_reads:
@@ -53,7 +53,7 @@ def on_forget_leader(raft: "Raft", event: ForgetLeader) -> None:
         know_leader(raft, None)
 
 
-def on_silence(raft: "Raft") -> None:
+def on_silence(raft: Raft) -> None:
     """Handle an election timeout: no leader was heard from for too long, or an election has failed."""
     if raft.role is Role.LEARNER:
         raft.timer_ns = NEVER_NS
@@ -64,7 +64,7 @@ def on_silence(raft: "Raft") -> None:
         campaign(raft, transfer=False)
 
 
-def ask_for_pre_votes(raft: "Raft") -> None:
+def ask_for_pre_votes(raft: Raft) -> None:
     """Start a round of pre-votes, so that the term only increases if a majority would vote for this member (§9.6).
     Pre-votes disturb nobody, so the next round is scheduled soon."""
     become_pre_candidate(raft)
@@ -89,7 +89,7 @@ def ask_for_pre_votes(raft: "Raft") -> None:
         )
 
 
-def campaign(raft: "Raft", transfer: bool) -> None:
+def campaign(raft: Raft, transfer: bool) -> None:
     """Start an election in a new term. The requests are sent once the term is durable."""
     become_candidate(raft)
     redraw_deadline(raft)
@@ -109,14 +109,14 @@ def campaign(raft: "Raft", transfer: bool) -> None:
         )
 
 
-def count_own_vote(raft: "Raft") -> None:
+def count_own_vote(raft: Raft) -> None:
     """Count a candidate's own vote, once its term and vote are durable."""
     if not raft.is_pre_voting and raft.done_sequence >= raft.hard_sequence:
         raft.votes[raft.member] = True
         _count_votes(raft)
 
 
-def settle_term(raft: "Raft", message: Any) -> bool:
+def settle_term(raft: Raft, message: Any) -> bool:
     """Handle a message of another term (§3.3): follow a newer one, and answer an older one. Returns whether to
     continue with the message."""
     if message.term < raft.term:
@@ -134,7 +134,7 @@ def settle_term(raft: "Raft", message: Any) -> bool:
     return True
 
 
-def _answer_older_term(raft: "Raft", message: Any) -> None:
+def _answer_older_term(raft: Raft, message: Any) -> None:
     """Reject a message from an older term, so that its sender learns the newer one. Without an answer, a member with a
     higher term would be excluded forever."""
     # This says nothing about the logs, and rejects index 0, which every leader ignores: when it arrives, the sender
@@ -158,7 +158,7 @@ def _answer_older_term(raft: "Raft", message: Any) -> None:
         raft.drop("older term")
 
 
-def on_pre_vote_request(raft: "Raft", message: PreVoteRequest) -> None:
+def on_pre_vote_request(raft: Raft, message: PreVoteRequest) -> None:
     could_lead = raft.log.is_behind(message.last_index, message.last_term)
     granted = _knows_the_voters(raft) and message.term >= raft.term and not _hears_leader(raft) and could_lead
     raft.out.append(
@@ -179,7 +179,7 @@ def on_pre_vote_request(raft: "Raft", message: PreVoteRequest) -> None:
         raft.ask_round += 1
 
 
-def on_pre_vote_reply(raft: "Raft", message: PreVoteReply) -> None:
+def on_pre_vote_reply(raft: Raft, message: PreVoteReply) -> None:
     if message.term > raft.term:
         # Only rejections contain a newer term, which is real, so this member adopts it.
         become_follower(raft, message.term, None, f"saw term {message.term}")
@@ -192,7 +192,7 @@ def on_pre_vote_reply(raft: "Raft", message: PreVoteReply) -> None:
         raft.timer_ns = raft.now_ns + raft.election_min_ns
 
 
-def on_vote_request(raft: "Raft", message: VoteRequest) -> None:
+def on_vote_request(raft: Raft, message: VoteRequest) -> None:
     """Grant or refuse a vote (§3.4, §3.6.1). A member votes once per term, and only for a log that is at least as up to
     date as its own. A repeated request gets the same answer."""
     # A member whose term has increased through another message still has to respect the leader of the older term.
@@ -215,7 +215,7 @@ def on_vote_request(raft: "Raft", message: VoteRequest) -> None:
     _reply_to_vote(raft, message.sender, granted)
 
 
-def _knows_the_voters(raft: "Raft") -> bool:
+def _knows_the_voters(raft: Raft) -> bool:
     """Whether this member knows who votes. Otherwise, it has no vote yet, because voters have to catch up first.
 
     It may have the name of a removed member, and receive requests from members that do not know about the removal.
@@ -224,7 +224,7 @@ def _knows_the_voters(raft: "Raft") -> bool:
     return bool(raft.membership.voters)
 
 
-def on_vote_reply(raft: "Raft", message: VoteReply) -> None:
+def on_vote_reply(raft: Raft, message: VoteReply) -> None:
     if raft.role is Role.CANDIDATE and not raft.is_pre_voting:
         raft.votes[message.sender] = message.granted
         _count_votes(raft)
@@ -233,13 +233,13 @@ def on_vote_reply(raft: "Raft", message: VoteReply) -> None:
             raft.timer_ns = min(raft.timer_ns, _soon(raft))
 
 
-def on_timeout_now(raft: "Raft", message: TimeoutNow) -> None:
+def on_timeout_now(raft: Raft, message: TimeoutNow) -> None:
     """Start the election that the leader has requested, without a timeout or a pre-vote (§3.10)."""
     if raft.role is Role.FOLLOWER and raft.leader in (None, message.sender):
         campaign(raft, transfer=True)
 
 
-def _reply_to_vote(raft: "Raft", to: str, granted: bool) -> None:
+def _reply_to_vote(raft: Raft, to: str, granted: bool) -> None:
     raft.out.append(
         VoteReply(
             cluster=raft.cluster,
@@ -252,13 +252,13 @@ def _reply_to_vote(raft: "Raft", to: str, granted: bool) -> None:
     )
 
 
-def _count_votes(raft: "Raft") -> None:
+def _count_votes(raft: Raft) -> None:
     votes = raft.votes
     if raft.membership.is_quorum(tuple([member for member in votes if votes[member]])):
         become_leader(raft)
 
 
-def _hears_leader(raft: "Raft") -> bool:
+def _hears_leader(raft: Raft) -> bool:
     """Whether this member leads, or has heard from a leader within the minimum election timeout, and so must not vote
     (leader stickiness, §4.2.3, §6.2)."""
     if not raft.config.check_quorum:
@@ -271,13 +271,13 @@ def _hears_leader(raft: "Raft") -> bool:
     return is_bound and silence_ns < raft.election_min_ns
 
 
-def _other_voters(raft: "Raft") -> list[str]:
+def _other_voters(raft: Raft) -> list[str]:
     membership = raft.membership
     voters = dict.fromkeys(membership.voters + membership.outgoing)
     return [voter for voter in voters if voter != raft.member]
 
 
-def _soon(raft: "Raft") -> int:
+def _soon(raft: Raft) -> int:
     """The time of the next round of pre-votes: in one to two heartbeats, so that two members do not keep asking
     simultaneously."""
     return raft.now_ns + int(raft.config.heartbeat_ms * (1 + raft.random.random()) * 1_000_000)

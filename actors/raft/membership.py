@@ -43,7 +43,7 @@ class Membership(msgspec.Struct, frozen=True, kw_only=True, gc=False):
         return tuple(dict.fromkeys(self.voters + self.outgoing + self.learners))
 
     @property
-    def names(self) -> "Membership":
+    def names(self) -> Membership:
         """This membership with the names of nodes instead of member IDs, for display."""
         return _named(self)
 

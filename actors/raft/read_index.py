@@ -62,7 +62,7 @@ class Lease:
             self.until_ns = rounds.popleft()[1] + self.length_ns
 
 
-def on_read_request(raft: "Raft", event: ReadRequest) -> None:
+def on_read_request(raft: Raft, event: ReadRequest) -> None:
     if raft.is_leader:
         _wait(raft, None, event.ref)
     elif raft.leader is None:
@@ -76,19 +76,19 @@ def on_read_request(raft: "Raft", event: ReadRequest) -> None:
 # --- The leader ---
 
 
-def on_read_index_request(raft: "Raft", message: ReadIndexRequest) -> None:
+def on_read_index_request(raft: Raft, message: ReadIndexRequest) -> None:
     if raft.is_leader:
         _wait(raft, message.sender, message.batch)
     else:
         _answer(raft, message.sender, message.batch, 0)
 
 
-def _wait(raft: "Raft", asker: str | None, number: int) -> None:
+def _wait(raft: Raft, asker: str | None, number: int) -> None:
     raft.reads.waiting.append((asker, number))
     start_round(raft)
 
 
-def start_round(raft: "Raft") -> None:
+def start_round(raft: Raft) -> None:
     """Start a round of heartbeats that confirms, for all waiting reads at once, that this member still leads.
 
     A new leader does not know what was committed before its term until an entry of its own is committed (§6.4), so it
@@ -111,7 +111,7 @@ def start_round(raft: "Raft") -> None:
     confirm(raft)
 
 
-def number_round(raft: "Raft") -> None:
+def number_round(raft: Raft) -> None:
     """Number a new round of heartbeats for the lease, and remember when it was sent until a quorum has answered it."""
     raft.round += 1
     raft.lease.rounds.append((raft.round, raft.now_ns))
@@ -119,7 +119,7 @@ def number_round(raft: "Raft") -> None:
         raft.lease.answered(raft.round)  # A single voter needs no answers.
 
 
-def confirm(raft: "Raft") -> None:
+def confirm(raft: Raft) -> None:
     """Answer the reads that are being confirmed, once a quorum has answered their round. That proves that there was no
     other leader when the round started."""
     reads = raft.reads
@@ -133,13 +133,13 @@ def confirm(raft: "Raft") -> None:
     start_round(raft)
 
 
-def _answered_round(raft: "Raft") -> int:
+def _answered_round(raft: Raft) -> int:
     """The newest round that a quorum has answered, including this leader."""
     raft.own.round = raft.round
     return min([reached_by_majority([progress.round for progress in voters]) for voters in raft.voter_sets])
 
 
-def _answer(raft: "Raft", asker: str | None, number: int, index: int) -> None:
+def _answer(raft: Raft, asker: str | None, number: int, index: int) -> None:
     if asker is None:
         raft.news.append(ReadReady(ref=number, index=index))
         return
@@ -156,7 +156,7 @@ def _answer(raft: "Raft", asker: str | None, number: int, index: int) -> None:
     )
 
 
-def fail_as_leader(raft: "Raft", leader: str | None) -> None:
+def fail_as_leader(raft: Raft, leader: str | None) -> None:
     """Fail all unconfirmed reads, because this member no longer leads."""
     reads = raft.reads
     for asker, number in reads.confirming + reads.waiting:
@@ -170,7 +170,7 @@ def fail_as_leader(raft: "Raft", leader: str | None) -> None:
 # --- All other members ---
 
 
-def _ask_leader(raft: "Raft") -> None:
+def _ask_leader(raft: Raft) -> None:
     reads = raft.reads
     assert raft.leader is not None, "a read is only asked of a leader"
     reads.asked, reads.unasked = tuple(reads.unasked), []
@@ -188,7 +188,7 @@ def _ask_leader(raft: "Raft") -> None:
     )
 
 
-def on_read_index_reply(raft: "Raft", message: ReadIndexReply) -> None:
+def on_read_index_reply(raft: Raft, message: ReadIndexReply) -> None:
     """Handle the leader's answer to this member's reads. The read index also advances the commit index, so that the
     reads need not wait for the next heartbeat."""
     reads = raft.reads
@@ -204,16 +204,16 @@ def on_read_index_reply(raft: "Raft", message: ReadIndexReply) -> None:
         _ask_leader(raft)
 
 
-def give_up(raft: "Raft") -> None:
+def give_up(raft: Raft) -> None:
     """Fail the reads of a follower, because its request to the leader or the answer was lost."""
     fail_as_follower(raft, "the leader did not answer")
 
 
-def fail_as_follower(raft: "Raft", reason: str) -> None:
+def fail_as_follower(raft: Raft, reason: str) -> None:
     reads = raft.reads
     _fail(raft, reads.asked + tuple(reads.unasked), reason)
     reads.asked, reads.unasked, raft.give_up_ns = (), [], NEVER_NS
 
 
-def _fail(raft: "Raft", refs: tuple[int, ...], reason: str) -> None:
+def _fail(raft: Raft, refs: tuple[int, ...], reason: str) -> None:
     raft.news.extend([ReadFailed(ref=ref, reason=reason, leader=raft.leader) for ref in refs])

@@ -23,7 +23,7 @@ MAX_BYTES_BEFORE_HEARTBEAT = 256 << 10
 # --- Proposals ---
 
 
-def on_propose(raft: "Raft", event: Propose) -> None:
+def on_propose(raft: Raft, event: Propose) -> None:
     """Append proposed entries to the leader's log, or refuse them. The leader sends them immediately, in parallel with
     its own write (§10.2.1)."""
     if raft.role is not LEADER:
@@ -39,7 +39,7 @@ def on_propose(raft: "Raft", event: Propose) -> None:
     raft.news.append(Accepted(ref=event.ref, term=raft.term, index=first, count=len(payloads)))
 
 
-def _objection(raft: "Raft", payloads: tuple[bytes, ...], cost: int) -> str:
+def _objection(raft: Raft, payloads: tuple[bytes, ...], cost: int) -> str:
     """Why these entries cannot be appended now. Empty if they can."""
     if not payloads or min(payloads) < b"\x01":
         return "bad payload"
@@ -58,7 +58,7 @@ def _cost(payloads: tuple[bytes, ...]) -> int:
     return sum(map(len, payloads)) + ENTRY_OVERHEAD * len(payloads)
 
 
-def append_own(raft: "Raft", payloads: tuple[bytes, ...], cost: int) -> int:
+def append_own(raft: Raft, payloads: tuple[bytes, ...], cost: int) -> int:
     """Add entries of this term to the leader's log and send them. Returns the index of the first one."""
     prev_term = raft.log.last_term
     first = raft.log.last_index + 1
@@ -106,7 +106,7 @@ def append_own(raft: "Raft", payloads: tuple[bytes, ...], cost: int) -> int:
 # --- The leader sends ---
 
 
-def send_more(raft: "Raft", peer: str, progress: Progress) -> bool:
+def send_more(raft: Raft, peer: str, progress: Progress) -> bool:
     """Send missing entries to a peer, as far as its window allows. Returns whether anything was sent."""
     last = raft.log.last_index
     if progress.next <= raft.log.base_index:
@@ -122,7 +122,7 @@ def send_more(raft: "Raft", peer: str, progress: Progress) -> bool:
     return sent
 
 
-def _has_room(raft: "Raft", progress: Progress) -> bool:
+def _has_room(raft: Raft, progress: Progress) -> bool:
     inflight = progress.inflight
     if not inflight:
         return True
@@ -137,7 +137,7 @@ def _has_room(raft: "Raft", progress: Progress) -> bool:
     )
 
 
-def _batch(raft: "Raft", first: int) -> tuple[tuple[int, ...], tuple[bytes, ...], int]:
+def _batch(raft: Raft, first: int) -> tuple[tuple[int, ...], tuple[bytes, ...], int]:
     """The entries for one message, starting with first, and their size."""
     config = raft.config
     terms, payloads = raft.log.entries(first, first + config.max_batch_entries)
@@ -155,7 +155,7 @@ def _batch(raft: "Raft", first: int) -> tuple[tuple[int, ...], tuple[bytes, ...]
 
 
 def _send_entries(
-    raft: "Raft",
+    raft: Raft,
     peer: str,
     progress: Progress,
     prev_term: int,
@@ -191,7 +191,7 @@ def _send_entries(
     )
 
 
-def _memberships_among(raft: "Raft", first: int, payloads: tuple[bytes, ...]) -> tuple[int, ...]:
+def _memberships_among(raft: Raft, first: int, payloads: tuple[bytes, ...]) -> tuple[int, ...]:
     """Return the indexes of the membership changes among these entries.
 
     Only the last committed membership change is stored, so earlier ones have to be searched for. This only happens
@@ -201,7 +201,7 @@ def _memberships_among(raft: "Raft", first: int, payloads: tuple[bytes, ...]) ->
     return tuple([index for index, payload in enumerate(payloads, first) if payload[:1] == b"\x00"])
 
 
-def send_heartbeat(raft: "Raft", peer: str, progress: Progress) -> None:
+def send_heartbeat(raft: Raft, peer: str, progress: Progress) -> None:
     """Send an Append without entries. It also checks whether everything has arrived: a gap is rejected, and sent
     again. That check has to stay behind the entries, so after large ones, a second heartbeat checks nothing, and may
     overtake them."""
@@ -214,7 +214,7 @@ def send_heartbeat(raft: "Raft", peer: str, progress: Progress) -> None:
         _send_no_entries(raft, peer, 0)
 
 
-def _send_no_entries(raft: "Raft", peer: str, prev: int) -> None:
+def _send_no_entries(raft: Raft, peer: str, prev: int) -> None:
     """A `prev` of 0 matches every log."""
     raft.out.append(
         Append(
@@ -233,7 +233,7 @@ def _send_no_entries(raft: "Raft", peer: str, prev: int) -> None:
     )
 
 
-def broadcast_heartbeat(raft: "Raft") -> None:
+def broadcast_heartbeat(raft: Raft) -> None:
     if raft.config.lease_reads:
         read_index.number_round(raft)
     for peer, progress in raft.peers.items():
@@ -241,7 +241,7 @@ def broadcast_heartbeat(raft: "Raft") -> None:
     raft.notice_ns = NEVER_NS
 
 
-def _send_heartbeats(raft: "Raft") -> None:
+def _send_heartbeats(raft: Raft) -> None:
     """Send a heartbeat to each member that has not received entries recently. Heartbeats are only needed in idle times
     (figure 3.1).
 
@@ -261,14 +261,14 @@ def _send_heartbeats(raft: "Raft") -> None:
         raft.notice_ns = NEVER_NS
 
 
-def restart_heartbeat(raft: "Raft") -> None:
+def restart_heartbeat(raft: Raft) -> None:
     """Schedule the next heartbeat. A leader without other members has nobody to send heartbeats to, so it wakes up less
     often."""
     beats = 1 if raft.peers or raft.config.lease_reads else 10
     raft.timer_ns = raft.now_ns + beats * raft.config.heartbeat_ms * 1_000_000
 
 
-def on_leader_deadline(raft: "Raft") -> None:
+def on_leader_deadline(raft: Raft) -> None:
     """Send heartbeats and commit indexes, and check the quorum."""
     now = raft.now_ns
     if now >= raft.timer_ns:
@@ -290,7 +290,7 @@ def on_leader_deadline(raft: "Raft") -> None:
                 send_heartbeat(raft, peer, progress)
 
 
-def _has_quorum(raft: "Raft") -> bool:
+def _has_quorum(raft: Raft) -> bool:
     """Whether a quorum has answered this leader recently. If the leader could not run for some time, it has sent fewer
     heartbeats, so the others are given longer to answer."""
     if len(raft.beats) < (raft.beats.maxlen or 0):
@@ -299,11 +299,11 @@ def _has_quorum(raft: "Raft") -> bool:
     return raft.membership.is_quorum((raft.member, *_heard_since(raft, min(raft.now_ns - longest_ns, raft.beats[0]))))
 
 
-def _heard_since(raft: "Raft", since_ns: int) -> tuple[str, ...]:
+def _heard_since(raft: Raft, since_ns: int) -> tuple[str, ...]:
     return tuple([peer for peer, progress in raft.peers.items() if progress.last_heard_ns >= since_ns])
 
 
-def quorum_heard_ns(raft: "Raft") -> int:
+def quorum_heard_ns(raft: Raft) -> int:
     """The last time at which a quorum had answered this leader."""
     return min(
         [
@@ -313,7 +313,7 @@ def quorum_heard_ns(raft: "Raft") -> int:
     )
 
 
-def _watch_storage(raft: "Raft", overslept: bool) -> None:
+def _watch_storage(raft: Raft, overslept: bool) -> None:
     """Transfer the leadership if the leader's disk hangs; a disk that is merely slow is not a failure. The transfer is
     tried once, and the leader continues if no other member takes over.
 
@@ -335,7 +335,7 @@ def _watch_storage(raft: "Raft", overslept: bool) -> None:
 # --- A follower receives ---
 
 
-def on_append(raft: "Raft", message: Append) -> None:
+def on_append(raft: Raft, message: Append) -> None:
     """§3.5: append the entries if the log matches just before them, and acknowledge them once they are durable."""
     terms, prev = message.terms, message.prev_index
     count = len(terms)
@@ -384,7 +384,7 @@ def on_append(raft: "Raft", message: Append) -> None:
     (raft.acks if new else raft.out).append(reply)
 
 
-def hear_leader(raft: "Raft", leader: str) -> None:
+def hear_leader(raft: Raft, leader: str) -> None:
     """Record that a message from the current term's leader has arrived, and restart the election timeout."""
     if raft.leader != leader:
         roles.become_follower(raft, raft.term, leader, "")
@@ -392,7 +392,7 @@ def hear_leader(raft: "Raft", leader: str) -> None:
     roles.redraw_deadline(raft)
 
 
-def learn_commit(raft: "Raft", commit: int) -> None:
+def learn_commit(raft: Raft, commit: int) -> None:
     """Advance a follower's commit index, but only as far as its log is known to match the leader's."""
     if commit > raft.verified_index:
         commit = raft.verified_index
@@ -400,7 +400,7 @@ def learn_commit(raft: "Raft", commit: int) -> None:
         raft.commit_to(commit)
 
 
-def _is_sound(raft: "Raft", message: Append, count: int) -> bool:
+def _is_sound(raft: Raft, message: Append, count: int) -> bool:
     """Whether the only leader of this term can have sent the message."""
     if count != len(message.payloads) or message.prev_index < 0:
         return False
@@ -414,7 +414,7 @@ def _is_sound(raft: "Raft", message: Append, count: int) -> bool:
     return count == 1 or terms.count(terms[0]) == count or list(terms) == sorted(terms)
 
 
-def _merge(raft: "Raft", message: Append) -> tuple[int, ...]:
+def _merge(raft: Raft, message: Append) -> tuple[int, ...]:
     """Merge entries that overlap with our log, and return the terms of the new ones. Matching entries are kept, however
     late the message is. The first conflicting entry and all following ones are replaced.
 
@@ -437,7 +437,7 @@ def _merge(raft: "Raft", message: Append) -> tuple[int, ...]:
     return message.terms[offset:]
 
 
-def check_committed(raft: "Raft", leader: str, index: int, term: int) -> None:
+def check_committed(raft: Raft, leader: str, index: int, term: int) -> None:
     """Raises CommittedConflict if the leader has a different entry than the committed one."""
     known = raft.log.term_at(index)
     if index <= raft.commit_index and known not in (term, -1):
@@ -447,7 +447,7 @@ def check_committed(raft: "Raft", leader: str, index: int, term: int) -> None:
         )
 
 
-def _take(raft: "Raft", message: Append, first: int, offset: int) -> None:
+def _take(raft: Raft, message: Append, first: int, offset: int) -> None:
     if offset:
         raft.append(message.terms[offset:], message.payloads[offset:])
     else:
@@ -457,14 +457,14 @@ def _take(raft: "Raft", message: Append, first: int, offset: int) -> None:
             _take_membership(raft, message.payloads[index - message.prev_index - 1], index)
 
 
-def _take_membership(raft: "Raft", payload: bytes, index: int) -> None:
+def _take_membership(raft: Raft, payload: bytes, index: int) -> None:
     try:
         raft.add_membership(decode_membership(payload, index))
     except InvalidMembership:
         raft.drop("malformed")
 
 
-def _refuse_append(raft: "Raft", message: Append) -> None:
+def _refuse_append(raft: Raft, message: Append) -> None:
     """Reject an Append that does not match our log. The reply names our last entry that can match, so that the leader
     can skip a whole term at once (fast backtracking, §3.5)."""
     hint = raft.log.last_not_after(message.prev_term, message.prev_index - 1)
@@ -487,7 +487,7 @@ def _refuse_append(raft: "Raft", message: Append) -> None:
 # --- The leader receives the answers ---
 
 
-def on_append_reply(raft: "Raft", message: AppendReply) -> None:
+def on_append_reply(raft: Raft, message: AppendReply) -> None:
     progress = raft.peers.get(message.sender)
     if progress is None:
         return  # The sender has left, or this member no longer leads.
@@ -516,7 +516,7 @@ def on_append_reply(raft: "Raft", message: AppendReply) -> None:
         send_more(raft, message.sender, progress)
 
 
-def _back_up(raft: "Raft", message: AppendReply, progress: Progress) -> None:
+def _back_up(raft: Raft, message: AppendReply, progress: Progress) -> None:
     """Handle a rejected Append, which means that the logs differ before `prev`: go back to the last entry that can
     match, by at least one entry, and try again."""
     prev = message.match
@@ -532,7 +532,7 @@ def _back_up(raft: "Raft", message: AppendReply, progress: Progress) -> None:
         send_heartbeat(raft, message.sender, progress)
 
 
-def advance_commit(raft: "Raft") -> None:
+def advance_commit(raft: Raft) -> None:
     """Commit the entries that are durable on a quorum (§3.6.2). Only entries of the current term are counted."""
     voters = raft.voter_sets[0]
     if len(voters) == 3:
@@ -554,7 +554,7 @@ def advance_commit(raft: "Raft") -> None:
         _commit(raft, agreed)
 
 
-def _commit(raft: "Raft", agreed: int) -> None:
+def _commit(raft: Raft, agreed: int) -> None:
     before = raft.commit_index
     raft.commit_to(agreed)
     forget_settled(raft)
@@ -568,7 +568,7 @@ def _commit(raft: "Raft", agreed: int) -> None:
         changing.leave_joint(raft)
 
 
-def forget_settled(raft: "Raft") -> None:
+def forget_settled(raft: Raft) -> None:
     """Stop counting entries towards `max_uncommitted_bytes` once they are both committed and durable on this leader.
     Being committed is not enough, because the others may commit entries that this disk never stores."""
     settled = min(raft.commit_index, raft.durable_index)
@@ -577,7 +577,7 @@ def forget_settled(raft: "Raft") -> None:
         raft.uncommitted_bytes -= uncommitted.popleft()[1]
 
 
-def count_voters(raft: "Raft") -> None:
+def count_voters(raft: Raft) -> None:
     """Cache the members whose progress determines commits: the voters, and the outgoing ones if there are any.
 
     They include the leader with its own writes (`own`), unless it is leaving.

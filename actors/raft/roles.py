@@ -11,7 +11,7 @@ if TYPE_CHECKING:
     from .core import Raft
 
 
-def role_at_rest(raft: "Raft") -> Role:
+def role_at_rest(raft: Raft) -> Role:
     """The role of a member that neither leads nor is a candidate.
 
     §4.2.2: a removed member may still start elections until the removal is committed, because it may have the only
@@ -21,7 +21,7 @@ def role_at_rest(raft: "Raft") -> Role:
     return Role.FOLLOWER if may_campaign else Role.LEARNER
 
 
-def settle(raft: "Raft") -> None:
+def settle(raft: Raft) -> None:
     """Update the role after a membership has changed or has been committed. A learner may become a follower, which can
     start elections, or the reverse."""
     role = role_at_rest(raft)
@@ -33,7 +33,7 @@ def settle(raft: "Raft") -> None:
         raft.is_pre_voting = False
 
 
-def become_follower(raft: "Raft", term: int, leader: str | None, reason: str) -> None:
+def become_follower(raft: Raft, term: int, leader: str | None, reason: str) -> None:
     """Follow the leader of a newer or the current term. Voters remain voters, and all others are learners."""
     was_leader = raft.role is Role.LEADER
     old_term = raft.term
@@ -53,7 +53,7 @@ def become_follower(raft: "Raft", term: int, leader: str | None, reason: str) ->
     know_leader(raft, leader)
 
 
-def _lay_down(raft: "Raft", term: int, leader: str | None, reason: str) -> None:
+def _lay_down(raft: Raft, term: int, leader: str | None, reason: str) -> None:
     raft.led_until_ns = replication.quorum_heard_ns(raft)
     raft.peers = {}
     raft.voter_sets = ()
@@ -65,7 +65,7 @@ def _lay_down(raft: "Raft", term: int, leader: str | None, reason: str) -> None:
     raft.news.append(SteppedDown(term=term, reason=reason))
 
 
-def know_leader(raft: "Raft", leader: str | None) -> None:
+def know_leader(raft: Raft, leader: str | None) -> None:
     """Remember the leader. Reads that were sent to another leader fail."""
     if leader == raft.leader:
         return
@@ -74,14 +74,14 @@ def know_leader(raft: "Raft", leader: str | None) -> None:
     raft.news.append(LeaderKnown(term=raft.term, leader=leader))
 
 
-def become_pre_candidate(raft: "Raft") -> None:
+def become_pre_candidate(raft: Raft) -> None:
     raft.role = Role.CANDIDATE
     raft.is_pre_voting = True
     raft.votes = {raft.member: True}
     know_leader(raft, None)
 
 
-def become_candidate(raft: "Raft") -> None:
+def become_candidate(raft: Raft) -> None:
     """Start a new term, and vote for this member in it. The vote counts once it is durable."""
     raft.role = Role.CANDIDATE
     raft.is_pre_voting = False
@@ -93,7 +93,7 @@ def become_candidate(raft: "Raft") -> None:
     know_leader(raft, None)
 
 
-def become_leader(raft: "Raft") -> None:
+def become_leader(raft: Raft) -> None:
     """Become the leader, and append an empty entry. Committing it also commits all entries that earlier terms have left
     (§3.4, §6.4)."""
     assert raft.role is Role.CANDIDATE and not raft.is_pre_voting, "only a candidate becomes leader"
@@ -115,10 +115,10 @@ def become_leader(raft: "Raft") -> None:
     replication.restart_heartbeat(raft)
 
 
-def redraw_deadline(raft: "Raft") -> None:
+def redraw_deadline(raft: Raft) -> None:
     """Restart the election timeout, with a new random length (§3.4)."""
     raft.timer_ns = raft.now_ns + raft.election_min_ns + int(raft.random.random() * raft.election_range_ns)
 
 
-def refuse(raft: "Raft", ref: int, reason: str) -> None:
+def refuse(raft: Raft, ref: int, reason: str) -> None:
     raft.news.append(Refused(ref=ref, reason=reason, leader=raft.leader))

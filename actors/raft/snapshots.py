@@ -27,7 +27,7 @@ if TYPE_CHECKING:
 # --- The own snapshot ---
 
 
-def on_snapshot_taken(raft: "Raft", event: SnapshotTaken) -> None:
+def on_snapshot_taken(raft: Raft, event: SnapshotTaken) -> None:
     """Record a durable snapshot, and remove old entries that it covers from the log (§5.1)."""
     if event.incarnation != raft.incarnation:
         return
@@ -43,7 +43,7 @@ def on_snapshot_taken(raft: "Raft", event: SnapshotTaken) -> None:
 # --- The leader sends ---
 
 
-def send_more(raft: "Raft", peer: str, progress: Progress) -> None:
+def send_more(raft: Raft, peer: str, progress: Progress) -> None:
     """Ask the caller for the next parts of the snapshot for a peer, as many as may be in flight. The first part also
     reveals the total size."""
     mark = raft.snapshot
@@ -63,7 +63,7 @@ def send_more(raft: "Raft", peer: str, progress: Progress) -> None:
         sending.asked += size
 
 
-def on_snapshot_chunk(raft: "Raft", event: SnapshotChunk) -> None:
+def on_snapshot_chunk(raft: Raft, event: SnapshotChunk) -> None:
     progress = raft.peers.get(event.peer)
     sending = progress.snapshot if progress is not None else None
     mark = raft.snapshot
@@ -89,7 +89,7 @@ def on_snapshot_chunk(raft: "Raft", event: SnapshotChunk) -> None:
         send_more(raft, event.peer, progress)
 
 
-def on_install_snapshot_reply(raft: "Raft", message: InstallSnapshotReply) -> None:
+def on_install_snapshot_reply(raft: Raft, message: InstallSnapshotReply) -> None:
     progress = raft.peers.get(message.sender)
     if progress is None:
         return
@@ -103,7 +103,7 @@ def on_install_snapshot_reply(raft: "Raft", message: InstallSnapshotReply) -> No
     send_more(raft, message.sender, progress)
 
 
-def send_again(raft: "Raft", peer: str, progress: Progress) -> None:
+def send_again(raft: Raft, peer: str, progress: Progress) -> None:
     """Resend the parts of a snapshot that have not been confirmed for an election timeout, provided that the member
     still responds. Called with each heartbeat."""
     sending = progress.snapshot
@@ -122,7 +122,7 @@ def _rewind(sending: Sending, now_ns: int) -> None:
         sending.total = -1
 
 
-def is_sending(raft: "Raft") -> bool:
+def is_sending(raft: Raft) -> bool:
     """Whether a member that responds is receiving the snapshot. A newer one would force it to start again."""
     since = raft.now_ns - raft.config.election_max_ms * 1_000_000
     return any(
@@ -161,7 +161,7 @@ class Incoming:
         return b"".join(self._pieces)
 
 
-def on_install_snapshot(raft: "Raft", message: InstallSnapshot) -> None:
+def on_install_snapshot(raft: Raft, message: InstallSnapshot) -> None:
     """Handle a part of the leader's snapshot (§5.3). A snapshot whose entries this member already has is only
     acknowledged. Any other is installed once it is complete."""
     end = message.offset + len(message.data)
@@ -182,7 +182,7 @@ def on_install_snapshot(raft: "Raft", message: InstallSnapshot) -> None:
         _collect(raft, message)
 
 
-def _collect(raft: "Raft", message: InstallSnapshot) -> None:
+def _collect(raft: Raft, message: InstallSnapshot) -> None:
     incoming = raft.incoming
     key = (message.sender, message.term, message.index)
     if incoming is None or incoming.key != key:
@@ -211,7 +211,7 @@ def _collect(raft: "Raft", message: InstallSnapshot) -> None:
     )
 
 
-def _install(raft: "Raft", message: InstallSnapshot, data: bytes) -> None:
+def _install(raft: Raft, message: InstallSnapshot, data: bytes) -> None:
     """Install a complete snapshot, and restart the log after it. None of the snapshot is acknowledged until it is
     durable."""
     index, term, membership = message.index, message.snapshot_term, message.membership
@@ -239,7 +239,7 @@ def _install(raft: "Raft", message: InstallSnapshot, data: bytes) -> None:
     raft.install_out = Snapshot(index=index, term=term, membership=membership, data=data)
 
 
-def on_snapshot_installed(raft: "Raft", event: SnapshotInstalled) -> None:
+def on_snapshot_installed(raft: Raft, event: SnapshotInstalled) -> None:
     installed = raft.installing
     if installed is None or (installed.index, installed.term) != (event.index, event.term):
         return
@@ -252,7 +252,7 @@ def on_snapshot_installed(raft: "Raft", event: SnapshotInstalled) -> None:
         _acknowledge(raft, raft.leader)
 
 
-def _acknowledge(raft: "Raft", leader: str) -> None:
+def _acknowledge(raft: Raft, leader: str) -> None:
     """Tell the leader how far this log matches and is durable. Committed entries count even if they were not compared,
     because they match every leader's log."""
     match = min(max(raft.verified_index, raft.commit_index), raft.durable_index)

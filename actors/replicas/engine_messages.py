@@ -1,6 +1,6 @@
 """The messages about replicas on engines, between Agent, Host, Engine and its workers."""
 
-from typing import Any, Generic, Literal, TypeVar, cast
+from typing import Any, Literal, cast
 
 import msgspec
 
@@ -158,7 +158,6 @@ class NodesHere(Message, frozen=True, kw_only=True, gc=False):
 
 
 Problem = Literal["", "away", "refused", "gone", "conflict"]
-_Value = TypeVar("_Value")
 
 
 class CallRuntime(Message, frozen=True, kw_only=True, gc=False):
@@ -169,12 +168,12 @@ class CallRuntime(Message, frozen=True, kw_only=True, gc=False):
     arguments: tuple[Any, ...] = ()
 
 
-class CallResult(Message, Generic[_Value], frozen=True, kw_only=True, gc=False):
+class CallResult[Value](Message, frozen=True, kw_only=True, gc=False):
     """The result or the error of a call. It also signals that `worker` is idle again."""
 
     ref: int
     worker: str
-    value: _Value = cast("Any", None)
+    value: Value = cast("Any", None)
     """None if there is a problem."""
     problem: Problem = ""
     reason: str = ""

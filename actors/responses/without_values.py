@@ -1,17 +1,15 @@
 """Removes from answers the values that are not public (`state/specs/public_fields.py`), for tokens that may not change
 the service, and for plans that are printed. The answers themselves stay unchanged."""
 
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from ..state.specs.public_fields import hide_changed_value, hide_values
 from .plans import PlannedServiceView, PlanView, SpecChange
 from .services import ServiceSummary
 from .stacks import StackDetail
 
-Service = TypeVar("Service", bound=ServiceSummary)
 
-
-def service_without_values(service: Service) -> Service:
+def service_without_values[Service: ServiceSummary](service: Service) -> Service:
     """Hide the values in the spec of a service, and in its earlier specs."""
     shown: dict[str, Any] = {**service, "spec": hide_values(service["spec"])}
     if "earlier" in shown:

@@ -6,13 +6,12 @@ They only differ in their `Connection`, and in how they write a request: as a me
 from collections import deque
 from collections.abc import Callable, Mapping
 from contextlib import suppress
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from ..errors import NoLeader, NotPermitted, QueueFull, RolloutFailed, TimedOut, Unavailable, UnknownService
 from ..polling import poll_until_timeout
-from .waiting import Verdict, choose_pause_s, poll_rollout
+from .waiting import choose_pause_s, poll_rollout
 
-Result = TypeVar("Result")
 Repeats = tuple[type[Unavailable], ...]
 """The errors after which a request is sent again."""
 IDEMPOTENT: Repeats = (NoLeader, QueueFull, TimedOut)
@@ -34,7 +33,7 @@ class Connection(NamedTuple):
     patience_s: float = 0.0
     """For how long every request waits for a leader. This does not count towards `within`."""
 
-    def send_until(self, until_s: float, request: Callable[[], Result], repeats: Repeats) -> Result:
+    def send_until[Result](self, until_s: float, request: Callable[[], Result], repeats: Repeats) -> Result:
         """Send a request and return its answer, retrying during elections until `until_s`. Raises RaftyardError."""
         if not repeats and self.now() < until_s:
             with suppress(NotPermitted):  # A token for one stack may not ask.
@@ -70,7 +69,7 @@ class Change:
         used_s = max(0.0, self._delay_s - self._connection.patience_s)
         return max(0.0, (self.within_s or 0.0) - used_s)
 
-    def send(self, request: Callable[[], Result], repeats: Repeats) -> Result:
+    def send[Result](self, request: Callable[[], Result], repeats: Repeats) -> Result:
         """Return the answer to one of the change's requests. Raises RaftyardError."""
         connection = self._connection
         began_s, earlier_s = connection.now(), self._delay_s
@@ -81,13 +80,13 @@ class Change:
 
         return connection.send_until(began_s + max(self.left_s, connection.patience_s), attempt, repeats)
 
-    def patch_or_create(self, patch: Callable[[], Result], create: Callable[[], Result]) -> Result:
+    def patch_or_create[Result](self, patch: Callable[[], Result], create: Callable[[], Result]) -> Result:
         """Change a service, or create it if it does not exist."""
         with suppress(UnknownService):
             return self.send(patch, IDEMPOTENT)
         return self.send(create, UNLESS_SENT)
 
-    def await_verdict(
+    def await_verdict[Verdict: (RolloutView, DrainView)](
         self, read: Callable[[float | None], Verdict], error_of: Callable[[Verdict], RolloutFailed]
     ) -> Verdict | None:
         """Poll `read(max_monitor_s)` until the change has succeeded. Raises RolloutFailed, or TimedOut, or another

@@ -1,7 +1,7 @@
 """Waits for the server's verdict on a change, in real or in virtual time."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 from ..errors import RolloutFailed, RolloutStuck, Unavailable
 from ..polling import poll_until_timeout
@@ -9,7 +9,6 @@ from ..polling import poll_until_timeout
 if TYPE_CHECKING:
     from ..responses import ChangedService, DrainView, RolloutView
 
-Verdict = TypeVar("Verdict", "RolloutView", "DrainView")
 
 MAX_BACKUP_WITHIN_S = 86_400.0
 MIN_PAUSE_S, MAX_PAUSE_S = 0.05, 0.3
@@ -48,7 +47,7 @@ class WaitingClock:
         self._stopped_s = now_s if any(backup.get("is_progressing") for backup in backups) else None
 
 
-def poll_rollout(
+def poll_rollout[Verdict: (RolloutView, DrainView)](
     ask: Callable[[float | None], Verdict],
     now: Callable[[], float],
     sleep: Callable[[float], object],

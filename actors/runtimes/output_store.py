@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 from threading import Lock
-from typing import Any, TypeVar
+from typing import Any
 from weakref import finalize
 
 import msgspec
@@ -51,7 +51,6 @@ _LATER_COLUMNS = {
 }
 """The columns that the files of earlier releases lack. Those releases can still use a file that has them."""
 _logger = logging.getLogger("raftyard")
-_Found = TypeVar("_Found")
 
 
 class OutputLimits(msgspec.Struct, frozen=True, kw_only=True):
@@ -179,7 +178,7 @@ class OutputStore:
             _logger.warning("stored output is damaged, and left out file=%s task=%s", self._file, run.task)
             return None
 
-    def _run(self, use: Callable[[sqlite3.Connection], _Found], otherwise: _Found) -> _Found:
+    def _run[Found](self, use: Callable[[sqlite3.Connection], Found], otherwise: Found) -> Found:
         """Call `use` in a transaction, and return its result. After an error, log it and return `otherwise`."""
         with self._lock:
             try:

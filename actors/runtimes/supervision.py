@@ -12,7 +12,6 @@ import time
 from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from .process_table import Activity, activity_of
 
@@ -27,7 +26,6 @@ MAX_SILENT_S = 60.0
 """How long it may be silent in all, including the time that it waits for a processor or a disk."""
 _REPORTED_S = 3.0
 _EXIT_S = 5.0
-_Result = TypeVar("_Result")
 
 
 class Unresponsive(OSError):
@@ -91,7 +89,7 @@ class ControlSocket:
     def close(self) -> None:
         self._socket.close()
 
-    def _wait_for(self, attempt: Callable[[], _Result]) -> _Result:
+    def _wait_for[Result](self, attempt: Callable[[], Result]) -> Result:
         silence = Silence()
         pid = 0
         while not silence.is_too_long():

@@ -195,7 +195,7 @@ class _SeedCampaigns:
 
     # Not `wrapper=True`, which would break every run of a pytest with pluggy 1.0, such as Debian 12's.
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any, None]:
+    def pytest_runtest_makereport(self, item: pytest.Item) -> Generator[None, Any]:
         report = (yield).get_result()
         if report.when != "teardown":
             return
@@ -208,7 +208,7 @@ class _SeedCampaigns:
         results.clear()
 
     @pytest.hookimpl(hookwrapper=True)
-    def pytest_runtest_logreport(self, report: Any) -> Generator[None, None, None]:
+    def pytest_runtest_logreport(self, report: Any) -> Generator[None]:
         """Count a seed before other plugins see its report, which may become a failure."""
         if report.failed:
             self._failed_tests.add(report.nodeid)

@@ -4,7 +4,7 @@ violated."""
 import os
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import msgspec
 
@@ -15,8 +15,6 @@ from .document import WrongScenario
 from .format import Scenario, Step
 from .parsing import read_scenario
 from .running import Failure, Outcome, play
-
-_Item = TypeVar("_Item")
 
 
 def shrink(
@@ -90,9 +88,9 @@ class _Shrinker:
         self._progress(self._runs, len(candidate.steps))
         return found if found.failure is not None and _cause(found.failure) == self._cause else None
 
-    def fewest(
-        self, items: list[_Item], scenario_of: Callable[[list[_Item]], Scenario]
-    ) -> tuple[list[_Item], Outcome | None]:
+    def fewest[Item](
+        self, items: list[Item], scenario_of: Callable[[list[Item]], Scenario]
+    ) -> tuple[list[Item], Outcome | None]:
         """Return the smallest subset of the items with which the scenario still fails, and the outcome of that run. The
         outcome is None if all items are needed."""
         outcome, many = None, max(1, len(items) // 2)

@@ -4,7 +4,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any
 
 import msgspec
 
@@ -21,8 +21,6 @@ FORMAT = 1
 ENCRYPTED_FORMAT = 2
 """The format of a file whose value is an `_Encrypted`."""
 
-T = TypeVar("T")
-
 
 class _Encrypted(msgspec.Struct, frozen=True):
     """The JSON of the value, encrypted with the key that has this ID."""
@@ -31,7 +29,7 @@ class _Encrypted(msgspec.Struct, frozen=True):
     data: bytes
 
 
-def read_checked(
+def read_checked[T](
     file: Path, name: str, kind: type[T], *, if_newer: str, if_damaged: str, cipher: Cipher | None = None
 ) -> T:
     """Read the value that a file contains under this name. `if_newer` and `if_damaged` say what the user can do.

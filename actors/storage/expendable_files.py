@@ -3,16 +3,13 @@
 import logging
 from contextlib import suppress
 from pathlib import Path
-from typing import TypeVar
 
 import msgspec
-
-T = TypeVar("T")
 
 _logger = logging.getLogger("raftyard")
 
 
-def read_expendable(file: Path, kind: type[T], *, if_lost: str) -> T | None:
+def read_expendable[T](file: Path, kind: type[T], *, if_lost: str) -> T | None:
     """Read a file, or return None if it is missing or damaged. A damaged file is set aside, and reported with the
     consequence `if_lost`. Raises OSError."""
     try:

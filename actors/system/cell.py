@@ -6,7 +6,7 @@ from collections.abc import Callable
 from enum import Enum
 from queue import SimpleQueue
 from threading import Lock, RLock
-from typing import TYPE_CHECKING, Any, Literal, TypeAlias
+from typing import TYPE_CHECKING, Any, Literal
 
 from .messages import Restart
 from .promise import Promise
@@ -44,11 +44,11 @@ WINDING_DOWN = (State.STOPPING, State.RESTARTING, State.ENDING)
 
 
 # The sender: a name, None for code outside of actors, or while tracing (name, number of the message being handled).
-Origin: TypeAlias = "str | tuple[str, int] | None"
+type Origin = str | tuple[str, int] | None
 # Marks special messages: the promise of an `ask`, a timer, or a control message.
-Via: TypeAlias = "Promise | Timer | Control | None"
+type Via = Promise | Timer | Control | None
 # message, sender, the event that led to it, its special marker. A tuple, because one is created for every message.
-Item: TypeAlias = tuple[Any, Origin, "int | None", Via]
+type Item = tuple[Any, Origin, int | None, Via]
 
 REFUSE = -1  # For `bound`: nothing fits, even if the mailbox is empty.
 

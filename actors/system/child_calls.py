@@ -4,15 +4,14 @@ import pickle
 import subprocess
 import sys
 from collections.abc import Callable
-from typing import TypeVar, TypeVarTuple
 
-Arguments = TypeVarTuple("Arguments")
-Result = TypeVar("Result")
 _LONGEST_S = 60.0
 _CODE = "import pickle as p, sys; call, given = p.load(sys.stdin.buffer); p.dump(call(*given), sys.stdout.buffer)"
 
 
-def call_without_loading(library: str, function: Callable[[*Arguments], Result], *arguments: *Arguments) -> Result:
+def call_without_loading[*Arguments, Result](
+    library: str, function: Callable[[*Arguments], Result], *arguments: *Arguments
+) -> Result:
     """Call a function without side effects in a child process, unless this process has already imported `library`. If
     the child fails, the function is called in this process, where it raises its errors. Arguments are passed through a
     pipe, so they may contain secrets."""

@@ -4,24 +4,21 @@ import logging
 from collections import deque
 from collections.abc import Callable
 from threading import Condition, Thread, current_thread
-from typing import Generic, TypeVar
 
 _logger = logging.getLogger("raftyard")
 
-_Value = TypeVar("_Value")
 
-
-class Outbox(Generic[_Value]):
+class Outbox[Value]:
     """Calls `handle` with each value. Virtual time has no threads: there, `put` calls it before it returns.
 
     Exceptions in `handle` are logged, and the next value follows.
     """
 
-    def __init__(self, name: str, handle: Callable[[_Value], object], *, has_thread: bool) -> None:
+    def __init__(self, name: str, handle: Callable[[Value], object], *, has_thread: bool) -> None:
         self.name = name
         self.lock = Condition()
         """A reentrant lock, for callers that do several things atomically."""
-        self.waiting: deque[_Value] = deque()
+        self.waiting: deque[Value] = deque()
         self._handle = handle
         self._is_closed = self._is_over = False
         self._thread: Thread | None = None
@@ -29,7 +26,7 @@ class Outbox(Generic[_Value]):
             self._thread = Thread(target=self._run, name=f"raftyard-{name}", daemon=True)
             self._thread.start()
 
-    def put(self, value: _Value) -> None:
+    def put(self, value: Value) -> None:
         """Pass on a value. If there is a thread, this never waits for `handle`."""
         with self.lock:
             self.waiting.append(value)

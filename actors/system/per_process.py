@@ -2,25 +2,22 @@
 
 from collections.abc import Callable
 from threading import Lock
-from typing import Generic, TypeVar
 
 from .errors import SystemClosed
 from .forked import tell_if_forked
 
-_Resource = TypeVar("_Resource")
 
-
-class PerProcess(Generic[_Resource]):
+class PerProcess[Resource]:
     """Opens the resource on its first use, and again in each forked process."""
 
-    def __init__(self, open_resource: Callable[[], _Resource]) -> None:
+    def __init__(self, open_resource: Callable[[], Resource]) -> None:
         self._open_resource = open_resource
-        self._resource: _Resource | None = None
+        self._resource: Resource | None = None
         self._is_closed = False
         self._lock = Lock()
         tell_if_forked(self)
 
-    def get(self) -> _Resource:
+    def get(self) -> Resource:
         """Return the resource of this process. Raises SystemClosed."""
         with self._lock:
             if self._is_closed:
@@ -29,7 +26,7 @@ class PerProcess(Generic[_Resource]):
                 self._resource = self._open_resource()
             return self._resource
 
-    def release(self) -> _Resource | None:
+    def release(self) -> Resource | None:
         """Open no more resources, and return the one that the caller has to close."""
         with self._lock:
             self._is_closed = True

@@ -3,13 +3,10 @@
 import logging
 from collections.abc import Callable
 from threading import Lock
-from typing import Any, Generic, TypeVar, overload
-
-T = TypeVar("T", default=Any)
-U = TypeVar("U")
+from typing import Any, overload
 
 
-class Promise(Generic[T]):
+class Promise[T = Any]:
     """A future answer. `keep` or `fail` resolves it, from any thread. The first call counts, and later ones are
     ignored.
 
@@ -46,9 +43,9 @@ class Promise(Generic[T]):
         other.on_settled(lambda done: self._settle(done.value, done.error))
 
     @overload
-    def then(self, go_on: Callable[[T], Promise[U]]) -> Promise[U]: ...
+    def then[U](self, go_on: Callable[[T], Promise[U]]) -> Promise[U]: ...
     @overload
-    def then(self, go_on: Callable[[T], Promise[U] | U]) -> Promise[U]: ...
+    def then[U](self, go_on: Callable[[T], Promise[U] | U]) -> Promise[U]: ...
     def then(self, go_on: Callable[[T], Any]) -> Promise:
         """A promise for the result of `go_on` with the value, which may itself be a promise. Errors are passed on,
         including the exceptions of `go_on`."""
@@ -93,7 +90,7 @@ class Promise(Generic[T]):
         raise error
 
 
-class CallersPromise(Promise[T]):
+class CallersPromise[T = Any](Promise[T]):
     """The answer to a request. Its callbacks belong to the caller, so they must not crash the actor that answers."""
 
     __slots__ = ()

@@ -2,7 +2,6 @@
 
 import logging
 from collections.abc import Callable
-from typing import Generic, TypeVar
 
 import pykka
 
@@ -12,22 +11,21 @@ MAX_WAITING = 10_000
 """The number of events that can wait for a slow subscriber. Beyond it, the oldest are dropped."""
 
 _logger = logging.getLogger("raftyard")
-_Event = TypeVar("_Event")
 
 
-class Subscription(Generic[_Event]):
+class Subscription[Event]:
     """Calls `callback` with each event, and `unsubscribe` if the Pykka actor behind it has stopped."""
 
     def __init__(
-        self, callback: Callable[[_Event], object], unsubscribe: Callable[[], None], *, has_thread: bool
+        self, callback: Callable[[Event], object], unsubscribe: Callable[[], None], *, has_thread: bool
     ) -> None:
         self._callback, self._unsubscribe = callback, unsubscribe
         self._name = getattr(callback, "__qualname__", type(callback).__name__)
         self._dropped = self._failures = 0
         self._has_actor_stopped = False
-        self._outbox: Outbox[_Event] = Outbox(f"subscriber {self._name}", self._call, has_thread=has_thread)
+        self._outbox: Outbox[Event] = Outbox(f"subscriber {self._name}", self._call, has_thread=has_thread)
 
-    def put(self, event: _Event) -> None:
+    def put(self, event: Event) -> None:
         """Queue an event."""
         with self._outbox.lock:
             if len(self._outbox.waiting) >= MAX_WAITING:
@@ -41,7 +39,7 @@ class Subscription(Generic[_Event]):
         """Close the subscription, and allow up to `timeout_s` for the waiting events to be handled."""
         self._outbox.close(timeout_s)
 
-    def _call(self, event: _Event) -> None:
+    def _call(self, event: Event) -> None:
         if self._has_actor_stopped:
             return  # Somebody else is closing the subscription, and waits for these events.
         try:

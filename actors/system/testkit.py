@@ -9,14 +9,12 @@ with Virtual(seed=1) as system:
 
 from collections.abc import Callable
 from threading import Condition
-from typing import Any, TypeVar
+from typing import Any
 
 from .actor import Actor
 from .context import Context
 from .system import System
 from .virtual import Virtual
-
-T = TypeVar("T")
 
 
 class Probe:
@@ -47,7 +45,7 @@ class Probe:
         """Call `what` with the probe's context, like a handler."""
         self._system.send(self.name, _Do(what))
 
-    def expect(self, kind: type[T], within_s: float = 2.0) -> T:
+    def expect[T](self, kind: type[T], within_s: float = 2.0) -> T:
         """Wait for the next message of a class, and skip others. Raises AssertionError if none arrives in time."""
         start = self._read
 

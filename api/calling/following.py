@@ -8,23 +8,21 @@ import socket
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from threading import Lock, Thread, current_thread
-from typing import Any, Self, TypeVar
-
-_Item = TypeVar("_Item")
+from typing import Any, Self
 
 
-class Following(Generator[_Item, None, None]):
+class Following[Item](Generator[Item]):
     """A generator that also works with `async for`. Cancelling the task that waits for an item closes it."""
 
-    def __init__(self, items: Generator[_Item, None, None]) -> None:
+    def __init__(self, items: Generator[Item]) -> None:
         self._items = items
         self._reader: _Reader | None = None
 
-    def send(self, value: None, /) -> _Item:
+    def send(self, value: None, /) -> Item:
         """Wait for the next item, like `next`."""
         return self._items.send(value)
 
-    def throw(self, *error: Any) -> _Item:
+    def throw(self, *error: Any) -> Item:
         """Raise an exception in the generator."""
         return self._items.throw(*error)
 
@@ -36,8 +34,8 @@ class Following(Generator[_Item, None, None]):
     def __aiter__(self) -> Self:
         return self
 
-    async def __anext__(self) -> _Item:
-        item: _Item = await self._call_in_thread(self._items.__next__)
+    async def __anext__(self) -> Item:
+        item: Item = await self._call_in_thread(self._items.__next__)
         return item
 
     async def aclose(self) -> None:

@@ -194,7 +194,7 @@ class OutputVerbs(HttpClient):
         for name, time in (("since", since), ("until", until)):
             query[name] = time.astimezone().isoformat() if isinstance(time, datetime) else time
         if follow:
-            return Following(cast("Generator[RequestLine, None, None]", self._follow_logs(path, query)))
+            return Following(cast("Generator[RequestLine]", self._follow_logs(path, query)))
         return self._read_log(path, query, service or "")
 
     def _read_log(self, path: str, query: Answer, service: str) -> list[Any]:
@@ -205,7 +205,7 @@ class OutputVerbs(HttpClient):
             logging.getLogger("raftyard").warning("logs are incomplete service=%s reason=%s", service, omission)
         return list(answer["results"])
 
-    def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine, None, None]:
+    def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine]:
         # Opened here, so that nothing is missed before the first line is requested.
         return self._read_lines(self._open_stream(path, query | {"follow": True}))
 
@@ -262,7 +262,7 @@ class OutputVerbs(HttpClient):
             return list(self._read_events(page, query, 0.0))
         return Following(self._read_events(page, query, math.inf if for_ is None else seconds(for_)))
 
-    def _read_events(self, page: Answer, query: Answer, for_s: float) -> Generator[ClusterEvent, None, None]:
+    def _read_events(self, page: Answer, query: Answer, for_s: float) -> Generator[ClusterEvent]:
         until_s = self._now_s() + for_s
         while True:
             position = page["metadata"]
@@ -342,7 +342,7 @@ class OutputVerbs(HttpClient):
             "problem": parts[-1].get("problem", ""),
         }
 
-    def _run_command(self, channel: str, data: bytes | None, until_s: float) -> Generator[CommandOutput, None, None]:
+    def _run_command(self, channel: str, data: bytes | None, until_s: float) -> Generator[CommandOutput]:
         after = sent = 0
         try:
             while True:

@@ -3,18 +3,18 @@
 import math
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from raftyard.actors.polling import poll_until_timeout
 
-Result = TypeVar("Result")
 MAX_SILENCE_S = 120.0
 """Enough for an election, or for the restart of a server."""
 _FIRST_PAUSE_S, _PAUSE_SHARE = 0.03, 0.2
 _REST_FACTOR, _MAX_REST_S = 3, 1.5
 
 
-def poll(read: Callable[[], Result], timeout_s: float = math.inf, *, max_pause_s: float = 0.25) -> Iterator[Result]:
+def poll[Result](
+    read: Callable[[], Result], timeout_s: float = math.inf, *, max_pause_s: float = 0.25
+) -> Iterator[Result]:
     """Yield the results of `read`, at least one, until the time is up. Leave the loop when you have what you need.
 
     During an election there is no answer, but what the command waits for continues. So Unavailable is only raised if

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable
-from typing import Any, Generic, TypeVar
+from typing import Any
 
 import msgspec
 from falcon import Request
@@ -30,9 +30,6 @@ from .addresses import canonical_address
 from .bare_keys import decode_with_bare_keys
 from .links import DURATIONS, LinkFaults, faults
 
-T = TypeVar("T")
-S = TypeVar("S", bound=msgspec.Struct)
-
 MAX_BYTES = 1 << 20
 LONGEST_KEY = 100
 JSON_HINT = "send JSON, with the header Content-Type: application/json"
@@ -59,7 +56,7 @@ class _LongNumber(Exception):
     """A number is beyond MAX_INT."""
 
 
-class Body(Generic[T]):
+class Body[T]:
     """The body that a route accepts: `type` describes it, and `read` returns it from a request or raises an error."""
 
     def __init__(
@@ -215,7 +212,7 @@ def _kind(value: Any) -> str:
             return "an object"
 
 
-def _struct_of(type: type[S]) -> Callable[[dict[str, Any]], S]:
+def _struct_of[S: msgspec.Struct](type: type[S]) -> Callable[[dict[str, Any]], S]:
     def check(value: dict[str, Any]) -> S:
         try:
             return converted(value, type)
@@ -245,7 +242,7 @@ def check_is_local(node: NewNode | NewPeer, path: str = "$") -> None:
         )
 
 
-def _local(type: type[S]) -> Callable[[dict[str, Any]], S]:
+def _local[S: msgspec.Struct](type: type[S]) -> Callable[[dict[str, Any]], S]:
     def check(value: dict[str, Any]) -> S:
         node = _struct_of(type)(value)
         check_is_local(node)  # type: ignore[arg-type]

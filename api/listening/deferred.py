@@ -14,13 +14,12 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from heapq import heappop, heappush
 from itertools import count
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, cast
 
 from raftyard.actors.real_time import monotonic
 
 __all__ = ["Deadlines", "Deferred", "Passes", "is_served", "same_caller", "wait_for", "without_deferring"]
 
-T = TypeVar("T")
 
 BRISK_S = 0.025
 """Answers within this time need no second pass. Ordinary requests take a few milliseconds."""
@@ -112,7 +111,7 @@ def wait_for(ask: Callable[[], Settling], within_s: float) -> Settling:
     return passes.wait_for(ask, within_s)
 
 
-def same_caller(find: Callable[[], T]) -> T:
+def same_caller[T](find: Callable[[], T]) -> T:
     """Identify the sender of this request with `find`, and reuse the result in later passes, because the first pass may
     have invalidated the sender's token."""
     passes: Passes | None = getattr(_thread, "passes", None)

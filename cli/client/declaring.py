@@ -14,7 +14,7 @@ import copy
 import functools
 import sys
 from collections.abc import Callable, Iterable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -37,7 +37,6 @@ from .suggestions import (
     suggest_name,
 )
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 _ALIASES = {"inspect": ("show",), "list": ("ls",), "remove": ("rm",)}
 COMPLETION_TIMEOUT_S = 2.0
 
@@ -75,7 +74,7 @@ def make_alias(command: click.Command) -> click.Command:
     return alias
 
 
-def with_client(command: _Command) -> _Command:
+def with_client[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the options for server and cluster. The command receives a Client as its first argument."""
 
     @click.option(
@@ -102,7 +101,7 @@ def with_client(command: _Command) -> _Command:
     return wrapped  # type: ignore[return-value]
 
 
-def as_json(command: _Command) -> _Command:
+def as_json[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the options for JSON output. The command receives `is_json`."""
 
     @_output("json")
@@ -116,10 +115,10 @@ def as_json(command: _Command) -> _Command:
 _FORMATS = "json: the complete response; wide: more columns; name: only names."
 
 
-def _output(*formats: str) -> Callable[[_Command], _Command]:
+def _output[Command: Callable[..., Any]](*formats: str) -> Callable[[Command], Command]:
     """Adds `-o FORMAT`, and `--json` for the first format. The command receives `output`."""
 
-    def add(command: _Command) -> _Command:
+    def add(command: Command) -> Command:
         @click.option("-o", "--output", type=click.Choice(formats), help=_FORMATS if formats[1:] else "Output format.")
         @click.option("--json", "is_json", is_flag=True, help="Same as -o json.")
         @functools.wraps(command)
@@ -198,13 +197,15 @@ def add_actions(group: click.Group, kind: str, *actions: tuple[str, Callable[[Cl
         group.command(command, help=summary)(for_each(kind)(each))
 
 
-def accept_loss(command: _Command) -> _Command:
+def accept_loss[Command: Callable[..., Any]](command: Command) -> Command:
     """Add `--accept-loss`, which is required for anything that loses the newest data of a volume."""
     text = "Proceed even if this loses the latest data of a volume, or stops a database."
     return click.option("--accept-loss", is_flag=True, help=text)(command)
 
 
-def name_of(kind: str, argument: str = "name", **settings: Any) -> Callable[[_Command], _Command]:
+def name_of[Command: Callable[..., Any]](
+    kind: str, argument: str = "name", **settings: Any
+) -> Callable[[Command], Command]:
     """Declare an argument for which the shell completes the names of all `services`, `nodes` or `stacks`."""
     is_list = settings.get("nargs") == -1
     word = kind.removesuffix("s").upper()

@@ -2,7 +2,7 @@
 
 import os
 from collections.abc import Callable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -27,7 +27,6 @@ def variables(given: tuple[str, ...]) -> dict[str, str]:
     return found
 
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 _OPTIONS = (
     click.option("-i", "--interactive", is_flag=True, help="Forward standard input. This is the default."),
     click.option("-t", "--tty", is_flag=True, help="Allocate a terminal [default: if this command has one]."),
@@ -39,7 +38,7 @@ _OPTIONS = (
 )
 
 
-def with_command_options(command: _Command) -> _Command:
+def with_command_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the options that `run_command` receives."""
     for option in reversed(_OPTIONS):
         command = option(command)

@@ -12,7 +12,7 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Any, NoReturn, TypeVar
+from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
@@ -33,8 +33,6 @@ if TYPE_CHECKING:
 
     from ..client.remote_cluster import Api, RemoteDoor
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
-_Answer = TypeVar("_Answer")
 _FAILED = 1
 _WRONG = 2
 _UNREACHABLE = 3
@@ -54,7 +52,7 @@ def scenario() -> None:
     """Run scripted outages with reproducible results."""
 
 
-def _to_file(name: str, help: str) -> Callable[[_Command], _Command]:
+def _to_file[Command: Callable[..., Any]](name: str, help: str) -> Callable[[Command], Command]:
     return click.option(name, type=click.Path(dir_okay=False, path_type=Path), metavar="PATH", help=help)
 
 
@@ -182,7 +180,7 @@ def _api(url: str, token: str | None) -> Api:
     return _asked(answering)
 
 
-def _asked(ask: Callable[[], _Answer]) -> _Answer:
+def _asked[Answer](ask: Callable[[], Answer]) -> Answer:
     """Call `ask` and return the server's response. If the request fails, end the command with the reason and a matching
     exit code."""
     from raftyard.actors.errors import InvalidRequest, RaftyardError, Unavailable

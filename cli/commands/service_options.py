@@ -7,7 +7,7 @@ import shlex
 import time
 from collections.abc import Callable, Iterable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 import msgspec
@@ -17,7 +17,6 @@ from raftyard.api.client import Client
 from ..client.declaring import pairs
 from ..errors import Invalid
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 _PORT = re.compile(r"(?:(?P<published>\d{1,5}):)?(?P<target>\d{1,5})(?:/(?P<protocol>tcp|udp))?", re.ASCII)
 _spec_file = click.option(
     "--spec",
@@ -115,7 +114,7 @@ def _number(port: dict[str, Any]) -> tuple[int, int, str]:
 version_option = click.option("--version", type=click.IntRange(min=0), help="Fail unless the service has this version.")
 
 
-def with_change(command: _Command) -> _Command:
+def with_change[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the options of `with_new_spec`, and the options that remove something. The command receives a
     ServiceChange."""
 
@@ -190,7 +189,7 @@ def _fields(**given: Any) -> dict[str, Any]:
     return {field: value for field, value in given.items() if value is not None}
 
 
-def with_new_spec(command: _Command) -> _Command:
+def with_new_spec[Command: Callable[..., Any]](command: Command) -> Command:
     """Adds the most common options for containers, named as in Docker. The command receives the complete `spec`."""
 
     @click.argument("run", nargs=-1, metavar="[COMMAND]...")

@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from raftyard.actors.parsing.printable import printable
 
@@ -12,10 +12,9 @@ Answer = dict[str, Any]
 """An answer whose fields nothing checks. Prefer the types in `actors/responses/`, and import them only for type
 checkers: at run time, they would double the time of a short command."""
 Cell = str | float | Mapping[str, Any] | Sequence[Any] | None
-Row = TypeVar("Row", bound=Mapping[str, Any], contravariant=True)
 
 
-class Column(NamedTuple, Generic[Row]):
+class Column[Row: Mapping[str, Any]](NamedTuple):
     """A column of a table. `value` is a path into the row, such as `spec.image`, or a function of the row, whose
     fields mypy can check."""
 
@@ -38,7 +37,7 @@ class Column(NamedTuple, Generic[Row]):
         return _readable(value)
 
 
-class Table(Generic[Row]):
+class Table[Row: Mapping[str, Any]]:
     """The columns for one kind of object, shared by all commands that list it. The first one that is always shown
     contains the name."""
 
@@ -86,7 +85,9 @@ class Table(Generic[Row]):
         return [f"{f'{title}:'.ljust(width)}  {value}" for title, value in values if value]
 
 
-def _select_overflow(columns: Sequence[Column[Row]], rows: Sequence[Row], width: int) -> list[Column[Row]]:
+def _select_overflow[Row: Mapping[str, Any]](
+    columns: Sequence[Column[Row]], rows: Sequence[Row], width: int
+) -> list[Column[Row]]:
     """Select the columns to move below their rows, widest first, until the others fit into `width`. The name column and
     the columns before it never move."""
     widths = {column: 2 + max(map(len, _aligned([column], rows))) for column in columns}
@@ -99,7 +100,7 @@ def _select_overflow(columns: Sequence[Column[Row]], rows: Sequence[Row], width:
     return sorted(moved, key=columns.index)
 
 
-def _aligned(columns: Sequence[Column[Row]], rows: Iterable[Row]) -> list[str]:
+def _aligned[Row: Mapping[str, Any]](columns: Sequence[Column[Row]], rows: Iterable[Row]) -> list[str]:
     return table([column.title.upper() for column in columns], [[column.of(row) for column in columns] for row in rows])
 
 

@@ -3,7 +3,7 @@
 import functools
 from collections.abc import Callable
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
@@ -12,14 +12,13 @@ from raftyard.actors.projects.sources import Sources
 from ..client.declaring import names_of
 from .selection import Selection, require_project_name
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 IMPORT_IMAGE = "busybox:1"
 """The default of `--import-image`."""
 _FILE_ALIASES = ("-f", "-c", "--compose-file")
 _SOURCE_OPTIONS = ("files", "env_files", "profiles", "project_directory")
 
 
-def with_sources(command: _Command) -> _Command:
+def with_sources[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the arguments `[FILE] NAME` and the options of Compose for reading files. The command receives `sources`
     and `name`."""
 
@@ -44,7 +43,7 @@ def with_sources(command: _Command) -> _Command:
     return wrapped  # type: ignore[return-value]
 
 
-def with_project(command: _Command) -> _Command:
+def with_project[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options with which Compose selects a project. The command receives `sources` and `name`."""
 
     @_name_option("-p")
@@ -57,11 +56,13 @@ def with_project(command: _Command) -> _Command:
     return wrapped  # type: ignore[return-value]
 
 
-def with_selection(*, has_short_options: bool = True, argument: str = "names") -> Callable[[_Command], _Command]:
+def with_selection[Command: Callable[..., Any]](
+    *, has_short_options: bool = True, argument: str = "names"
+) -> Callable[[Command], Command]:
     """Add the argument `[NAME]...` and the options that select a project. The command receives `selection`. `argument`
     is Click's internal name for the argument, which must not change in commands that have been released."""
 
-    def add(command: _Command) -> _Command:
+    def add(command: Command) -> Command:
         @click.argument(argument, nargs=-1, metavar="[NAME]...", shell_complete=names_of("services"))
         @_name_option(*["-p"] * has_short_options)
         @_file_options(*["-f"] * has_short_options)
@@ -80,12 +81,12 @@ def with_selection(*, has_short_options: bool = True, argument: str = "names") -
     return add
 
 
-def _name_option(*aliases: str) -> Callable[[_Command], _Command]:
+def _name_option[Command: Callable[..., Any]](*aliases: str) -> Callable[[Command], Command]:
     text = "Name of the stack [default: as in Docker Compose]."
     return click.option(*aliases, "--project-name", "project", metavar="NAME", help=text)
 
 
-def _file_options(*aliases: str) -> Callable[[_Command], _Command]:
+def _file_options[Command: Callable[..., Any]](*aliases: str) -> Callable[[Command], Command]:
     """Add the options of Compose for reading files, with these other names for `--file`."""
     options = (
         click.option(

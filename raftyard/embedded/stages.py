@@ -5,7 +5,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from threading import Condition, Event, RLock, Thread, local
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from msgspec.structs import replace
 
@@ -28,7 +28,6 @@ TURN_S = 0.1
 """In real time: the interval at which timed faults and lasting conditions are checked."""
 MAX_ANSWER_S = 60.0
 """In virtual time: how long a request to a port may advance the clock."""
-_Result = TypeVar("_Result")
 
 
 class LiveStage:
@@ -204,11 +203,11 @@ class TrackedChange(Change):
         return super().await_rebalance(plan, read)
 
 
-def act_on_stage(stage: LiveStage | VirtualStage, act: Callable[[Simulation], _Result]) -> _Result:
+def act_on_stage[Result](stage: LiveStage | VirtualStage, act: Callable[[Simulation], Result]) -> Result:
     """Call a verb of the stage's simulation, from any thread."""
     with stage.lock:
         result = act(stage.simulation)
-    return cast("_Result", _LockedFault(result, stage)) if isinstance(result, Fault) else result
+    return cast("Result", _LockedFault(result, stage)) if isinstance(result, Fault) else result
 
 
 class _LockedFault(Fault):

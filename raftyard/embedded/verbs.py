@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial, wraps
 from operator import methodcaller
 from types import MethodType
-from typing import TYPE_CHECKING, Any, Concatenate, Generic, ParamSpec, TypeVar, cast
+from typing import TYPE_CHECKING, Any, Concatenate, cast
 
 from raftyard.actors.faults.selection import words_of
 from raftyard.actors.faults.targets import list_affected
@@ -34,34 +34,31 @@ if TYPE_CHECKING:
 
     from .stages import LiveStage, VirtualStage
 
-_Arguments = ParamSpec("_Arguments")
-_Result = TypeVar("_Result")
 
-
-class _Staged(Generic[_Arguments, _Result]):
+class _Staged[**Arguments, Result]:
     """A descriptor that exposes a method of Simulation as a method of Yard. With `needs_process`, the method fails on a
     Yard from `Yard.connect`."""
 
     def __init__(
         self,
-        select: Callable[[type[Simulation]], Callable[Concatenate[Simulation, _Arguments], _Result]],
+        select: Callable[[type[Simulation]], Callable[Concatenate[Simulation, Arguments], Result]],
         *,
         needs_process: bool = False,
     ) -> None:
         self._select, self._needs_process = select, needs_process
 
-    def __get__(self, yard: Verbs | None, owner: type | None = None) -> Callable[_Arguments, _Result]:
+    def __get__(self, yard: Verbs | None, owner: type | None = None) -> Callable[Arguments, Result]:
         from raftyard.actors.scenarios import Simulation
 
         verb = self._select(Simulation)
 
         @wraps(verb)
-        def call(yard: Verbs, /, *args: _Arguments.args, **kwargs: _Arguments.kwargs) -> _Result:
+        def call(yard: Verbs, /, *args: Arguments.args, **kwargs: Arguments.kwargs) -> Result:
             if self._needs_process:
                 yard._need_process(verb.__name__)
             return yard._on_stage(lambda simulation: verb(simulation, *args, **kwargs))
 
-        return cast("Callable[_Arguments, _Result]", call if yard is None else MethodType(call, yard))
+        return cast("Callable[Arguments, Result]", call if yard is None else MethodType(call, yard))
 
 
 class Verbs(Client, ABC):
@@ -85,7 +82,7 @@ class Verbs(Client, ABC):
         """In virtual time, make `close` wait for a change that has no verdict. Without `read_progress`, it waits for
         the replicas."""
 
-    def _on_stage(self, act: Callable[[Simulation], _Result]) -> _Result:
+    def _on_stage[Result](self, act: Callable[[Simulation], Result]) -> Result:
         from .stages import act_on_stage
 
         return act_on_stage(self._open_stage(), act)

@@ -271,16 +271,14 @@ class Yard(Verbs):
         except SystemClosed:
             return None
 
-    def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine, None, None]:
+    def _follow_logs(self, path: str, query: Answer) -> Generator[LogLine]:
         if self._virtual is None:
             return super()._follow_logs(path, query)
         first = self.ask("GET", path, **query)["results"]
         query = query | {"tail": None}
         return self._poll_logs(path, query, first, self.ask("GET", path, **query)["results"])
 
-    def _poll_logs(
-        self, path: str, query: Answer, new: list[LogLine], known: list[LogLine]
-    ) -> Generator[LogLine, None, None]:
+    def _poll_logs(self, path: str, query: Answer, new: list[LogLine], known: list[LogLine]) -> Generator[LogLine]:
         """Follow logs in virtual time by polling. The server's stream would advance the clock in another thread.
         `new` are the lines to yield first, and `known` all lines that exist already."""
         quiet_s = 0.0

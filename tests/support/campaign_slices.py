@@ -3,13 +3,11 @@
 import os
 from collections.abc import Sequence
 from random import Random
-from typing import TypeVar
 
-Case = TypeVar("Case", int, str)
 IS_FULL = os.environ.get("RAFTYARD_CAMPAIGN") == "full"
 
 
-def slice_of(cases: Sequence[Case], size: int) -> list[Case]:
+def slice_of[Case: (int, str)](cases: Sequence[Case], size: int) -> list[Case]:
     """So many of the seeds or names, others with each RAFTYARD_SEED. All of them with RAFTYARD_CAMPAIGN=full."""
     if IS_FULL:
         return [*cases]

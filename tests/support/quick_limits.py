@@ -58,7 +58,7 @@ class QuickLimits:
                 self._programs.clear()
 
     @pytest.hookimpl(wrapper=True)
-    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None]:
         yield
         work = Counter(
             messages=sum(cell.handled for cell in dict.fromkeys(self._cells)),

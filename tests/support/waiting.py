@@ -2,13 +2,11 @@
 
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 PATIENCE_S = 90.0  # for a machine that is busy with other things; nothing is expected to take a tenth of it
-T = TypeVar("T")
 
 
-def until(look: Callable[[], T | None], within_s: float = PATIENCE_S) -> T:
+def until[T](look: Callable[[], T | None], within_s: float = PATIENCE_S) -> T:
     """What `look` returns, as soon as it is something."""
     for _ in attempts(within_s):
         if found := look():

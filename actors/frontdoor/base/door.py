@@ -1,14 +1,13 @@
 """The Cluster actor as its parts see it."""
 
 from collections.abc import Callable
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ...messages import Author, LeaderView
 from ...responses import Done
 from ...state.values.commands import Command
 from ...system import Context, Promise
 
-T = TypeVar("T")
 Applied = Callable[[Any, int], object]
 """Receives the result or the error of a command, and its index in the log, or 0."""
 
@@ -27,4 +26,4 @@ class FrontDoor(Protocol):
     def run_nodes(self, done: Callable[[], object] = ...) -> None: ...
     def change(self, command: Command, done: Applied, by: Author = ...) -> None: ...
     def add_first_node(self) -> Promise[Done]: ...
-    def within(self, promise: Promise[T], late: T) -> Promise[T]: ...
+    def within[T](self, promise: Promise[T], late: T) -> Promise[T]: ...

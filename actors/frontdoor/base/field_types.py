@@ -46,7 +46,7 @@ def _has_type(value: Any, hint: Any) -> bool:
     if not isinstance(value, tuple | list):
         return False
     items = parts[:1] * len(value) if parts[-1] is ... else parts
-    return len(items) == len(value) and all(map(_has_type, value, items))
+    return len(items) == len(value) and all(map(_has_type, value, items, strict=True))
 
 
 def _has_class(value: Any, kind: type) -> bool:

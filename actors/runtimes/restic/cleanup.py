@@ -3,7 +3,6 @@
 import time
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TypeVar
 
 from msgspec.structs import replace
 
@@ -19,7 +18,6 @@ _DAMAGED_BACKUP = (
     "restic frees no space while an earlier backup needs data that the repository has lost. If `restic rebuild-index` "
     "does not help, and you can do without the backups from before that loss, delete them with `restic forget`"
 )
-T = TypeVar("T")
 
 
 def apply_retention(repository: Repository, min_expired: int = 1) -> tuple[Snapshot, ...]:
@@ -49,7 +47,7 @@ def _explain_failure(repository: Repository, reason: str) -> str:
     return "" if repository.task.control.has_lost_data else _DAMAGED_BACKUP
 
 
-def with_room(repository: Repository, upload: Callable[[], T]) -> T:
+def with_room[T](repository: Repository, upload: Callable[[], T]) -> T:
     """Make a backup. If that fails, and `keep` can free some space, do so and try again. Recent backups are only
     deleted if the repository is still full after that."""
     try:

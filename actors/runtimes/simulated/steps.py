@@ -1,13 +1,11 @@
 """The requests of which the calls to a simulated engine consist."""
 
 from collections.abc import Generator
-from typing import Any, Literal, TypeVar
+from typing import Any, Literal
 
 import msgspec
 
 from ..interface import DesiredReplica
-
-_Result = TypeVar("_Result")
 
 
 class Step(msgspec.Struct, frozen=True, kw_only=True):
@@ -42,5 +40,5 @@ class Step(msgspec.Struct, frozen=True, kw_only=True):
     asks_registry: bool = False
 
 
-Steps = Generator[Step, Any, _Result]
+type Steps[Result] = Generator[Step, Any, Result]
 """A call, which yields requests, receives their answers, and returns its result."""

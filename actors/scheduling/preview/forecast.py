@@ -92,7 +92,7 @@ class Forecast:
                 self.state.apply(self.state.applied_index + 1, self._term, decided)
         return outcome
 
-    def settle(self) -> Generator[None, None, None]:
+    def settle(self) -> Generator[None]:
         """Apply step after step until nothing more happens. Yields after a few milliseconds of work."""
         while len(self.steps) < MOST_STEPS:
             plan = yield from self._next()
@@ -161,7 +161,7 @@ class Forecast:
             return GoOnRebalance(term=self._term)
         return found
 
-    def _carry_out(self, plan: Plan | Command) -> Generator[None, None, None]:
+    def _carry_out(self, plan: Plan | Command) -> Generator[None]:
         """Apply a plan in parts, yielding in between. All stops come before all starts, as when the plan is applied at
         once."""
         if isinstance(plan, ExecuteCall):

@@ -8,7 +8,7 @@ depend on clocks: timeouts only decide when to try. docs/decisions/standbys.md h
 """
 
 from hashlib import sha256
-from typing import Literal, TypeVar
+from typing import Literal
 
 import msgspec
 from msgspec.structs import replace
@@ -21,8 +21,6 @@ FIRST: Line = ((0, 0),)
 EPOCHS_SKIPPED = 1_000
 """How many epochs to skip if members are ahead of a restored log, because members that have not reported yet may be
 even further ahead."""
-
-_Item = TypeVar("_Item")
 
 
 class Position(msgspec.Struct, frozen=True, array_like=True):
@@ -101,7 +99,7 @@ def apply(group: Group, decision: Decision) -> Group:
     return group
 
 
-def with_item(items: tuple[_Item, ...], member: int, item: _Item) -> tuple[_Item, ...]:
+def with_item[Item](items: tuple[Item, ...], member: int, item: Item) -> tuple[Item, ...]:
     return *items[:member], item, *items[member + 1 :]
 
 

@@ -1,13 +1,12 @@
 """The options of all deployments."""
 
 from collections.abc import Callable
-from typing import Any, TypeVar
+from typing import Any
 
 import click
 
 from ..options import IMPORT_IMAGE
 
-_Command = TypeVar("_Command", bound=Callable[..., Any])
 with_send = click.option(
     "--send", multiple=True, metavar="PATH", help="Send this mounted directory of settings with every deployment."
 )
@@ -37,7 +36,7 @@ _DEPLOYMENT_OPTIONS = (
 )
 
 
-def with_deployment_options(command: _Command) -> _Command:
+def with_deployment_options[Command: Callable[..., Any]](command: Command) -> Command:
     """Add the options that `up` and `stack deploy` share. All but `is_dry_run` are fields of `Deployment`."""
     for option in reversed(_DEPLOYMENT_OPTIONS):
         command = option(command)

@@ -3,7 +3,7 @@ so that a history can be reduced by leaving steps out."""
 
 from collections.abc import Sequence
 from random import Random
-from typing import Any, NamedTuple, TypeVar
+from typing import Any, NamedTuple
 
 from .graph import Dependency, draw_graph, follow_dependencies
 from .roles import CRON, JOBS, SERVERS
@@ -57,7 +57,6 @@ _APPLICATION = ("site", "api", "worker", "migration", "import", "assets", CRON)
 """The roles that are built from the shop's own code."""
 _OPTIONAL = ("api", "worker", "cache", "migration", "import", "assets", CRON)
 
-Chosen = TypeVar("Chosen")
 Edit = tuple[Any, ...]
 """The name of a method of `OperatorFile`, and its arguments."""
 
@@ -306,7 +305,7 @@ class _Author:
         return _choose_weighted(chance, weighted)
 
 
-def _choose_weighted(chance: Random, weighted: Sequence[tuple[float, Chosen]]) -> Chosen:
+def _choose_weighted[Chosen](chance: Random, weighted: Sequence[tuple[float, Chosen]]) -> Chosen:
     return chance.choices([value for _, value in weighted], [weight for weight, _ in weighted])[0]
 
 

@@ -173,7 +173,7 @@ class EngineApi:
             client.is_podman = usual.is_podman
             yield client
 
-    def follow_pull(self, name: str, tag: str, platform: str, login: object) -> Generator[dict[str, Any], None, None]:
+    def follow_pull(self, name: str, tag: str, platform: str, login: object) -> Generator[dict[str, Any]]:
         """Pull an image until the generator is closed, see `stream_pull`."""
         query = {"fromImage": name, "tag": tag} | ({"platform": platform} if platform else {})
         with self.new_connection() as client:

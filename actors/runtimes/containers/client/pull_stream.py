@@ -17,7 +17,7 @@ _MAX_ANSWER_S = 120.0
 thread of an abandoned pull."""
 
 
-def stream_pull(client: Any, query: Mapping[str, str], login: object) -> Generator[dict[str, Any], None, None]:
+def stream_pull(client: Any, query: Mapping[str, str], login: object) -> Generator[dict[str, Any]]:
     """Yield the engine's messages, and an empty one after each pause. Closing the generator ends the pull, and the
     connection of the client, which nobody else may use. Raises the SDK's errors."""
     messages: SimpleQueue[dict[str, Any] | Exception | None] = SimpleQueue()

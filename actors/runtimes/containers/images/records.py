@@ -3,14 +3,12 @@ never removed."""
 
 from pathlib import Path
 from threading import Lock
-from typing import TypeVar
 
 import msgspec
 
 from ....storage.durable_files import make_folder, replace_file
 from ....storage.expendable_files import read_expendable
 
-_Content = TypeVar("_Content")
 MAX_TIMES = 1_000
 
 
@@ -102,7 +100,7 @@ def _digest(key: str) -> str:
     return key.rpartition(" ")[2].rpartition("@")[2]
 
 
-def _read(file: Path, kind: type[_Content], default: _Content) -> _Content:
+def _read[Content](file: Path, kind: type[Content], default: Content) -> Content:
     lost = "images that were pulled so far are never removed automatically; remove unused ones with the engine"
     return read_expendable(file, kind, if_lost=lost) or default
 

@@ -5,7 +5,7 @@ import time
 from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeVar
+from typing import Any
 
 from ....state.specs.containers import EngineOptions, Healthcheck
 from ....state.specs.service import ServiceSpec
@@ -46,7 +46,6 @@ from .records import ImageRecords
 from .registry_access import check_login
 from .upload_archives import Descriptor, UploadArchive, find_stored_layers
 
-_Fact = TypeVar("_Fact")
 _COMPARED = 100
 """How many of the newest images are searched for layers that a copy can leave out."""
 
@@ -369,7 +368,7 @@ class Images:
 
         return self._known(self._checks, reference, read)
 
-    def _known(self, known: dict[str, _Fact], reference: str, read: Callable[[dict[str, Any]], _Fact]) -> _Fact:
+    def _known[Fact](self, known: dict[str, Fact], reference: str, read: Callable[[dict[str, Any]], Fact]) -> Fact:
         """Return the result of `read` for an image. It is cached in `known`, unless the name may later refer to another
         image."""
         if reference in known:

@@ -145,7 +145,7 @@ def _fetch_since(client: Any, id: str, since_ns: int) -> Iterator[list[Piece]]:
     yield from _fetch(client, id, max(since_ns, 0), None)
 
 
-def _fetch(client: Any, id: str, since_ns: int, tail: int | None) -> Generator[list[Piece], None, None]:
+def _fetch(client: Any, id: str, since_ns: int, tail: int | None) -> Generator[list[Piece]]:
     """Yield the pieces after that time, or at least the last `tail` of them. Raises EngineRefused if the log hangs."""
     try:
         with noticing_timeouts():

@@ -24,7 +24,7 @@ class Podman:
         self.file = file
         self._count = 0
 
-    def client(self) -> "Podman":
+    def client(self) -> Podman:
         return self
 
     def __enter__(self) -> SimpleNamespace:
