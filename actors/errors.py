@@ -28,6 +28,7 @@ Every message says what happened, to what, and what to do.
 
 import shlex
 from collections.abc import Iterable
+lazy from difflib import get_close_matches
 
 __all__ = [
     "Conflict",
@@ -187,8 +188,6 @@ def command_line(*words: str, cluster: str = "0") -> str:
 
 def nearest_word(word: str, known: Iterable[str], min_similarity: float = 0.6) -> str:
     """Find the known word that the user probably meant, for a hint. Empty if none is similar."""
-    from difflib import get_close_matches  # Commands start faster without it.
-
     return next(iter(get_close_matches(word[:200], tuple(known), n=1, cutoff=min_similarity)), "")
 
 

@@ -4,10 +4,8 @@ basis."""
 from collections.abc import Callable, Iterable
 from contextvars import ContextVar
 from secrets import token_urlsafe
-from typing import TYPE_CHECKING, Literal, NamedTuple, Protocol
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIEnvironment
+from typing import Literal, NamedTuple, Protocol
+lazy from wsgiref.types import WSGIEnvironment
 
 PREFIX = "raftyard_"
 """The prefix of named tokens, which lets secret scanners recognise them."""

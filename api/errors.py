@@ -1,12 +1,11 @@
 """The errors of HTTP, and which of them correspond to the exceptions of a cluster."""
 
 from collections.abc import Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from raftyard.actors import errors
 
-if TYPE_CHECKING:
-    from .field_error import FieldError
+lazy from .field_error import FieldError
 
 MAX_ELECTION_S = 60.0
 """How long a client that waits for a change tolerates a missing leader, before it reports that as the error."""
@@ -178,8 +177,6 @@ class Invalid(Problem):
 
     @classmethod
     def of(cls, error: errors.InvalidRequest) -> Problem:
-        from .field_error import FieldError
-
         return cls(str(error), error.hint, errors=(FieldError(path=error.path, message=str(error)),))
 
 

@@ -2,7 +2,7 @@
 that its certificate is its own."""
 
 from collections.abc import Callable, Iterable
-from typing import TYPE_CHECKING
+lazy from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 import msgspec
 
@@ -10,9 +10,6 @@ from .certificate_proof import PATH, SCHEME, answer
 from .errors import Problem, Unauthorized
 from .listening.environ import EXPOSED
 from .security import OPEN_PATHS, SAFE_METHODS, refusal
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
 
 
 class Unencrypted(Problem):

@@ -12,7 +12,8 @@ The Guard also finds out who sends a request (access.py). What they may do depen
 import hmac
 import ipaddress
 from collections.abc import Callable, Collection, Iterable
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from raftyard.actors.errors import RaftyardError
 
@@ -30,9 +31,6 @@ from .formats.problems import problem_body, problem_headers, status_line
 from .listening.deferred import same_caller
 from .listening.environ import TAG
 from .page import is_page
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
 
 LOOPBACK_HOSTS = frozenset({"localhost", "127.0.0.1", "[::1]"})
 SAFE_METHODS = frozenset({"GET", "HEAD", "OPTIONS"})

@@ -21,7 +21,8 @@ import time
 from collections.abc import Callable, Iterable
 from concurrent.futures import Future
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from wsgiref.types import StartResponse, WSGIApplication, WSGIEnvironment
 
 from waitress.server import TcpWSGIServer  # type: ignore[import-untyped]
 
@@ -34,12 +35,7 @@ from .listening.deferred import Deadlines
 from .listening.environ import TAG
 from .listening.event_loop import Loop
 from .listening.thread_pool import Pool
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import StartResponse, WSGIApplication, WSGIEnvironment
-
-    from .listening.encrypted_connection import ServerCertificate
-
+lazy from .listening.encrypted_connection import EncryptableChannel, ServerCertificate
 
 MAX_BODY_BYTES = 1 << 20
 MAX_HEADER_BYTES = 32 << 10
@@ -266,8 +262,6 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
 def _channel_class(certificate: ServerCertificate | None) -> type[Channel]:
     if certificate is None:
         return Channel
-    from .listening.encrypted_connection import EncryptableChannel
-
     return EncryptableChannel
 
 

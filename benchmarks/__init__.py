@@ -5,6 +5,7 @@ import sys
 import time
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Any
+lazy import resource  # Windows lacks it.
 
 __all__ = [
     "Options",
@@ -34,8 +35,6 @@ def talk(text: str) -> None:
 
 def cpu_s() -> float:
     """The CPU seconds used so far by this process, all its threads and its ended children. Calculate differences."""
-    import resource  # Imported here, because tests on Windows use this package.
-
     children = resource.getrusage(resource.RUSAGE_CHILDREN)
     return time.process_time() + children.ru_utime + children.ru_stime
 

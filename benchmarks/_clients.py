@@ -15,6 +15,8 @@ from functools import partial
 from pathlib import Path
 from typing import Any, NamedTuple, Self
 
+lazy import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
+
 from raftyard.actors import ReplicatedClient
 
 from . import cpu_s_of
@@ -121,8 +123,6 @@ class EtcdClient:
     """A gRPC channel to etcd's leader. Requests are encoded once and answers not decoded, which favours etcd."""
 
     def __init__(self, address: str) -> None:
-        import grpc  # type: ignore[import-not-found, import-untyped, unused-ignore]
-
         self._grpc = grpc
         self._address = address
         self.prepare_request = partial(_prepare_etcd_request, grpc.insecure_channel(address))

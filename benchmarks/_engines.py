@@ -10,6 +10,7 @@ from collections.abc import Callable, Generator
 from typing import Any
 
 import msgspec
+lazy import simpy
 
 from raftyard.actors import Actor, Virtual
 
@@ -91,7 +92,6 @@ def our_ping_pong(events: int) -> tuple[int, float]:
 
 def simpy_timers(actors: int) -> World:
     """`actors` processes that sleep."""
-    import simpy
 
     def sleep(environment: Any) -> Generator[Any, Any]:
         while True:
@@ -110,8 +110,6 @@ def simpy_timers(actors: int) -> World:
 
 def simpy_ping_pong(events: int) -> tuple[int, float]:
     """500 pairs of processes with a Store each."""
-    import simpy
-
     catches = max(1, events // (2 * PAIRS))
     environment = simpy.Environment()
 

@@ -15,6 +15,8 @@ from contextlib import ExitStack, contextmanager, suppress
 from pathlib import Path
 from typing import Any
 
+lazy import docker  # type: ignore[import-untyped, unused-ignore]
+
 from ._server import until
 
 HOSTS = 3
@@ -96,8 +98,6 @@ class Host(Namespaces):
 
     def start_engine(self, image: Path | None = None) -> None:
         """Without --live-restore, which Docker Swarm does not allow."""
-        import docker  # type: ignore[import-untyped, unused-ignore]
-
         at = self.folder
         words = ["dockerd", "--host", self.engine_url, "--pidfile", f"{at}/docker.pid"]
         words += ["--data-root", f"{at}/docker", "--exec-root", f"{at}/exec"]

@@ -19,6 +19,8 @@ from tempfile import TemporaryDirectory
 from threading import Event
 from typing import Any, Self
 
+lazy from pysyncobj import SyncObj, SyncObjConf, replicated  # type: ignore[import-untyped]
+
 from . import talk
 
 PAYLOAD = b"p" * 100
@@ -128,8 +130,6 @@ class _Load:
 
 def _serve(mode: str, journal: str, own: str, others: list[str]) -> None:
     """One member's life: it answers null while it does not lead."""
-    from pysyncobj import SyncObj, SyncObjConf, replicated  # type: ignore[import-untyped]  # only in its own processes
-
     settings = SyncObjConf(journalFile=journal or None, appendEntriesUseBatch=mode == "batched")
 
     class Counter(SyncObj):  # type: ignore[misc]

@@ -1,7 +1,10 @@
 """A chart of the cost of placing replicas by cluster size. Needs matplotlib, which is not required otherwise."""
 
 from collections.abc import Sequence
+from importlib.util import find_spec
 from typing import Any
+
+lazy from matplotlib.figure import Figure
 
 from . import UsageError
 
@@ -12,17 +15,13 @@ BLUE = "#1f5fa8"
 
 def check_drawing() -> None:
     """Raises UsageError where nothing can be drawn: better before the measuring than after it."""
-    try:
-        import matplotlib  # noqa: F401
-    except ImportError:
-        raise UsageError("--plot needs matplotlib: .venv/bin/pip install matplotlib") from None
+    if find_spec("matplotlib") is None:
+        raise UsageError("--plot needs matplotlib: .venv/bin/pip install matplotlib")
 
 
 def draw(points: Sequence[dict[str, Any]], file: str) -> None:
     """Write the picture of `points`, as `scale` reports them under `by_size`."""
     check_drawing()
-    from matplotlib.figure import Figure
-
     figure = Figure(figsize=(9.5, 4.2), layout="constrained")
     total, each = figure.subplots(1, 2)
     replicas = [point["placed"] for point in points]

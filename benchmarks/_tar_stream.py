@@ -6,6 +6,8 @@
 import subprocess
 import sys
 
+lazy import zmq
+
 PORT = 7555
 SECRET = b"JTKVSB%%)wK0E.X)V>+}o?pNmC{O&4W4b!Ni{Lh6"
 """The example of ZeroMQ's documentation, since the data is worthless."""
@@ -15,8 +17,6 @@ TAR = ("tar", "--xattrs", "--acls", "--numeric-owner")
 
 def receive(host: str, folder: str) -> None:
     """Extract what arrives."""
-    import zmq
-
     socket = zmq.Context().socket(zmq.ROUTER)
     socket.curve_server, socket.curve_secretkey = True, SECRET
     socket.bind(f"tcp://{host}:{PORT}")
@@ -36,8 +36,6 @@ def receive(host: str, folder: str) -> None:
 
 def send(host: str, folder: str) -> None:
     """Wait for the end of the receiver, too."""
-    import zmq
-
     socket = zmq.Context().socket(zmq.DEALER)
     socket.curve_publickey, socket.curve_secretkey = zmq.curve_keypair()
     socket.curve_serverkey = zmq.curve_public(SECRET)

@@ -5,6 +5,7 @@ import time
 from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any
+lazy import resource  # Windows lacks it.
 
 import numpy as np
 
@@ -195,7 +196,5 @@ def peak_rss_mb() -> int:
         status = Path("/proc/self/status").read_text(encoding="ascii")
         kib = int(status.partition("VmHWM:")[2].split()[0])
     except OSError, ValueError, IndexError:
-        import resource
-
         kib = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss
     return round(kib * 1024 / 1e6)

@@ -19,7 +19,10 @@ import sys
 import threading
 import time
 from collections.abc import Iterator
+from importlib.util import find_spec
 from typing import Any
+
+lazy from playwright.sync_api import sync_playwright
 
 from . import Options, UsageError, number, sample, talk
 from .rest import Connection, Server, put
@@ -46,10 +49,8 @@ def browser() -> Iterator[Any]:
     path = os.environ.get("RAFTYARD_CHROMIUM") or shutil.which("chromium")
     if path is None:
         raise RuntimeError("page needs Chromium: apt-get install chromium, or name one in RAFTYARD_CHROMIUM")
-    try:
-        from playwright.sync_api import sync_playwright
-    except ImportError:
-        raise RuntimeError("page needs Playwright: pip install -e '.[test-all]'") from None
+    if find_spec("playwright") is None:
+        raise RuntimeError("page needs Playwright: pip install -e '.[test-all]'")
     with sync_playwright() as playwright:
         launched = playwright.chromium.launch(executable_path=path, args=["--disable-gpu"])
         try:

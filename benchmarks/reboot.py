@@ -14,6 +14,9 @@ from shlex import quote
 from tempfile import TemporaryDirectory
 from typing import Any
 
+lazy from fresh_machine import fresh_machine
+lazy from wheelhouse import pack_requirements
+
 from raftyard.actors.projects.loader import reference_loader
 from raftyard.cli.install.wheel import pack_wheel
 
@@ -73,8 +76,6 @@ def run(options: Options) -> dict[str, Any]:
     if compose is None or "RAFTYARD_TEST_DOCKER" not in os.environ:
         raise UsageError("this needs Docker and Docker Compose: .ci/engines run .venv/bin/python -m benchmarks reboot")
     sys.path[:0] = [str(ROOT / "tests" / folder) for folder in ("engines", "support")]
-    from fresh_machine import fresh_machine
-
     with TemporaryDirectory() as folder, fresh_machine(Path(folder)) as machine:
         Path(folder, "docker").mkdir()
         wheel = _prepare_files(machine.files)
@@ -105,8 +106,6 @@ def run(options: Options) -> dict[str, Any]:
 
 def _prepare_files(files: Path) -> Path:
     """Write the projects and the packages for the installation. Returns Raftyard's wheel."""
-    from wheelhouse import pack_requirements
-
     texts = {f"srv/{name}/compose.yaml": json.dumps(project) for name, project in PROJECTS.items()}
     texts["etc/pip.conf"] = "[global]\nno-index = true\nfind-links = /srv\n"
     texts["etc/resolv.conf"] = "nameserver 127.0.0.1\n"

@@ -15,6 +15,8 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager
 from typing import Any
 
+lazy import docker  # type: ignore[import-untyped, unused-ignore]
+
 from . import Options, number, proxy, sample, talk
 from ._server import SLEEP, Server, read_page, until
 from ._swarm import RESTART_DELAY_S, Swarm
@@ -31,8 +33,6 @@ class Engine:
     """The engine by itself."""
 
     def __init__(self, url: str) -> None:
-        import docker  # type: ignore[import-untyped, unused-ignore]
-
         self._client = docker.APIClient(url, version="auto", timeout=120, max_pool_size=AT_ONCE)
 
     def start_s(self, replicas: int) -> float:

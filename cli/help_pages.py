@@ -2,6 +2,8 @@
 
 import click
 
+lazy from raftyard.build import build_version
+
 from .command_table import EVERYDAY, OTHERS, Sections
 
 _WITHOUT_COMMAND = (
@@ -67,6 +69,4 @@ def _find_command(context: click.Context, words: tuple[str, ...]) -> click.Conte
 @click.command("version")
 def version() -> None:
     """Print the version of Raftyard."""
-    from raftyard.build import build_version
-
     click.echo(f"raftyard, version {build_version()}")

@@ -8,11 +8,14 @@ from typing import Any
 import click
 
 from raftyard.escaping import escaped_output
+lazy from raftyard.actors.portable.terminals import print_in_utf_8
+lazy from raftyard.server.errors import CannotStart
 
 from . import help_pages, server_options
 from .command_table import MODULES
 from .habits.group import ComposeHabits
 from .lazy_commands import LazyCommands
+lazy from .errors import Invalid, failed_by
 
 _SERVERS = ("serve", "init", "join")
 _KEEPERS = (*_SERVERS, "backup", "restore", "recover")
@@ -34,15 +37,10 @@ class _MainGroup(ComposeHabits):
     def invoke(self, ctx: click.Context) -> Any:
         """Run the selected command. Errors in a server's settings or data are reported in the same way as the command's
         own errors."""
-        from raftyard.actors.portable.terminals import print_in_utf_8
-        from raftyard.server.errors import CannotStart
-
         print_in_utf_8()
         try:
             return super().invoke(ctx)
         except CannotStart as error:
-            from .errors import failed_by
-
             raise failed_by(error) from None
 
 
@@ -86,6 +84,4 @@ def main(context: click.Context, /, data: Path | None, ephemeral: bool, processe
 
 
 def _misplaced(option: str, command: str) -> click.ClickException:
-    from .errors import Invalid
-
     return Invalid(f"--{option} does not apply to `{command}`; omit it")

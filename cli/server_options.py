@@ -7,6 +7,8 @@ from typing import Any
 
 import click
 
+lazy from .errors import Invalid
+
 
 def _with(*options: Callable[..., Any]) -> Callable[[Callable[..., None]], Callable[..., None]]:
     """A decorator that adds these options."""
@@ -71,7 +73,5 @@ def read_data_options(data: Path | None, ephemeral: bool) -> tuple[Path | None, 
     before = click.get_current_context().find_root().params
     first = before.get("data")
     if data is not None and first is not None and data != first:
-        from .errors import Invalid
-
         raise Invalid(f"--data is given twice, as {first} and as {data}; specify only one directory")
     return data or first, ephemeral or bool(before.get("ephemeral"))

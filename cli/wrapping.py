@@ -3,6 +3,8 @@
 import os
 import re
 import sys
+lazy from shutil import get_terminal_size
+lazy from textwrap import wrap
 
 import click
 
@@ -19,8 +21,6 @@ def terminal_width(*, err: bool = False) -> int | None:
 
 def terminal_size() -> os.terminal_size:
     """Return the size of the terminal, or a usual size if there is none."""
-    from shutil import get_terminal_size  # Imported here, because it loads all modules for compression.
-
     return get_terminal_size()
 
 
@@ -28,8 +28,6 @@ def wrap_words(line: str, width: int | None) -> list[str]:
     """Break a line at spaces, and indent the rest. Commands stay whole, so that they can be copied."""
     if width is None or len(line) <= width:
         return [line]
-    from textwrap import wrap  # Imported here, because most lines fit.
-
     indent = " " * max(2, len(line) - len(line.lstrip()))
     joined = _COMMAND.sub(lambda command: command[0].replace(" ", "\0"), line)
     width = max(width, MIN_WIDTH)

@@ -1,9 +1,7 @@
 """Raftyard, a container orchestrator built as an actor system. To embed it in a program, see `raftyard.Yard`."""
 
-import importlib
 import os
 import sys
-import typing
 
 # This is the only check of Python's version: setup.py runs this module, and everything else imports it first, even in a
 # clone that was updated after its installation. The module's syntax must therefore remain valid in Python 3.6.
@@ -20,19 +18,16 @@ _folder = os.path.dirname(__file__)
 if not os.path.isdir(os.path.join(_folder, "actors")):
     __path__ = [_folder, os.path.dirname(_folder)]
 
-if typing.TYPE_CHECKING:
-    from .embedded.yard import Yard
-    from .server.errors import CannotStart
+# `lazy import` would be a syntax error for the older Pythons above.
+__lazy_modules__ = ["importlib.metadata", "raftyard.embedded.yard", "raftyard.server.errors"]
+from importlib.metadata import version as _read_version  # noqa: E402
 
-    __version__: str
-else:
+from raftyard.embedded.yard import Yard  # noqa: E402
+from raftyard.server.errors import CannotStart  # noqa: E402
 
-    def __getattr__(name):  # loading these takes time, which most commands need not spend
-        module = {"CannotStart": ".server.errors", "Yard": ".embedded.yard"}.get(name)
-        if module:
-            return getattr(importlib.import_module(module, __name__), name)
-        if name != "__version__":
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        from importlib.metadata import version
 
-        return globals().setdefault(name, version("raftyard"))
+def __getattr__(name: str) -> str:
+    """Provide `__version__`, which takes time to read."""
+    if name != "__version__":
+        raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
+    return _read_version("raftyard")

@@ -10,14 +10,16 @@ import sys
 from pkgutil import resolve_name
 from typing import Any
 
+lazy from octodns.provider.plan import Plan
+lazy from octodns.record import Create, Record, Update
+lazy from octodns.zone import Zone
+
 PROXIED_TTL_S = 60
 """The TTL that is assumed for records behind Cloudflare's proxy. Their TTL cannot be set, and the proxy follows changes
 regardless of it."""
 
 
 def exchange_records(order: dict[str, Any]) -> dict[str, Any]:
-    from octodns.zone import Zone
-
     provider = resolve_name(order["provider"])("raftyard", **order["arguments"])
     zone = Zone(f"{order['zone']}.", [])
     provider.populate(zone, target=True, lenient=True)
@@ -56,9 +58,6 @@ def _describe_set(record: Any) -> dict[str, Any]:
 def _write_set(provider: Any, zone: Any, change: dict[str, Any]) -> Any:
     """Write one record set, and return the updated zone. Sets are written separately, so that one failure does not
     affect the others."""
-    from octodns.provider.plan import Plan
-    from octodns.record import Create, Record, Update
-
     name = zone.hostname_from_fqdn(change["name"])
     kind = change["type"]
     addresses = change["addresses"]

@@ -1,16 +1,13 @@
 """hosts.json in the data directory: the identity of this host, and the other hosts as last known."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
 from ..protocol.specs import NodeSpec
 from ..state.nodes.hosts import Hosts
 from ..storage.checked_file import broken, read_checked, write_checked
-
-if TYPE_CHECKING:
-    from ..storage.encryption import Cipher
+lazy from ..storage.encryption import Cipher
 
 NAME = "hosts.json"
 

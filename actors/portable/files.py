@@ -5,6 +5,8 @@ import os
 import sys
 from contextlib import suppress
 from pathlib import Path
+lazy import ctypes
+lazy import fcntl  # Windows lacks it.
 
 _FALLOC_FL_KEEP_SIZE = 1
 
@@ -56,14 +58,10 @@ else:
 
     def lock_file(file: int) -> None:
         """Lock a file that was just opened, until it is closed or the process ends. Raises OSError if it is locked."""
-        import fcntl
-
         fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
 
     def sync_file(file: int) -> None:
         """Wait until an open file is durable. Raises OSError."""
-        import fcntl
-
         # On macOS, `fsync` leaves the data in the drive's cache, which a power failure empties.
         if (command := getattr(fcntl, "F_FULLFSYNC", None)) is not None:
             with suppress(OSError):  # Network file systems do not support it.
@@ -97,8 +95,6 @@ def allocate_space(file: int, size: int, *, keeps_size: bool) -> None:
     cannot do this."""
     if sys.platform != "linux":
         raise OSError(errno.ENOTSUP, os.strerror(errno.ENOTSUP))
-    import ctypes
-
     library = ctypes.CDLL(None, use_errno=True)
     # Without the suffix, glibc takes offsets of 32 bits on some machines. musl only has the plain name.
     fallocate = getattr(library, "fallocate64", None) or library.fallocate

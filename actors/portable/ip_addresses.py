@@ -5,6 +5,7 @@ import socket
 from contextlib import suppress
 from ipaddress import ip_address, ip_network
 from typing import Any
+lazy import subprocess
 
 _PRIVATE = tuple(map(ip_network, ("10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7")))
 _DISCARD_PORT = 9
@@ -48,8 +49,6 @@ def lasting_addresses(version: int) -> list[str]:
 
 
 def _ask_ip(*words: str) -> Any:
-    import subprocess  # Imported here, because every command of the client loads this module.
-
     with suppress(OSError, ValueError):
         return json.loads(subprocess.run(["ip", "-json", *words], capture_output=True, check=False).stdout)
     return []

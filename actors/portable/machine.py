@@ -9,6 +9,7 @@ import struct
 import sys
 from contextlib import suppress
 from importlib import import_module
+lazy import fcntl  # Windows lacks it.
 
 IS_LINUX = sys.platform == "linux"
 IS_WINDOWS = sys.platform == "win32"
@@ -43,8 +44,6 @@ def interface_addresses() -> list[str]:
     if not IS_LINUX:
         interfaces = import_module("psutil").net_if_addrs().values()
         return [entry.address for entries in interfaces for entry in entries if entry.family == socket.AF_INET]
-    import fcntl
-
     addresses = []
     with socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as any_socket:
         for _, name in socket.if_nameindex():

@@ -6,13 +6,11 @@ from contextlib import contextmanager
 from importlib import import_module
 from math import ceil, inf
 from pathlib import Path
-from typing import TYPE_CHECKING
+lazy import multiprocessing
+lazy from concurrent.futures import Executor, ProcessPoolExecutor
 
 from .machine import IS_LINUX, IS_WINDOWS
 from .signals import children_ignore_ctrl_c
-
-if TYPE_CHECKING:
-    from concurrent.futures import Executor
 
 MAX_WINDOWS_PROCESSES = 61
 """The largest pool that ProcessPoolExecutor allows on Windows."""
@@ -78,9 +76,6 @@ def _read_text(file: Path) -> str:
 @contextmanager
 def start_pool(count: int) -> Iterator[Executor]:
     """Start a pool of processes. They end immediately at the end of this block, even if they are still busy."""
-    import multiprocessing
-    from concurrent.futures import ProcessPoolExecutor
-
     others = set(multiprocessing.active_children())
     # Started instead of forked: a fork of a process with threads may wait for a lock forever.
     pool = ProcessPoolExecutor(count, mp_context=multiprocessing.get_context("spawn"))

@@ -3,6 +3,7 @@
 import signal
 from collections.abc import Iterator
 from contextlib import contextmanager
+lazy import ctypes
 
 from .machine import IS_WINDOWS
 
@@ -33,8 +34,6 @@ def children_ignore_ctrl_c() -> Iterator[None]:
         finally:
             signal.pthread_sigmask(signal.SIG_UNBLOCK, {signal.SIGINT})
     else:
-        import ctypes
-
         set_handler = vars(ctypes)["windll"].kernel32.SetConsoleCtrlHandler
         set_handler(None, True)
         try:

@@ -2,6 +2,7 @@
 
 import socket
 from contextlib import suppress
+lazy import resource  # Windows lacks it.
 
 from .machine import IS_WINDOWS
 
@@ -22,10 +23,9 @@ def allow_quick_restart(listener: socket.socket) -> None:
 def open_file_limit() -> int:
     """Return how many files and sockets this process can use, up to MAX_OPEN_FILES."""
     try:
-        import resource
+        soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     except ImportError:
         return _MAX_SELECTED
-    soft, _ = resource.getrlimit(resource.RLIMIT_NOFILE)
     return MAX_OPEN_FILES if soft == resource.RLIM_INFINITY else min(soft, MAX_OPEN_FILES)
 
 
@@ -33,10 +33,9 @@ def raise_open_file_limit() -> None:
     """Raise the limit from the shell's default, often 1,024. Only commands do this, because a library should not
     change the limits of its process."""
     try:
-        import resource
+        _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     except ImportError:
         return
-    _, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     for wanted in (MAX_OPEN_FILES, _MAX_OPEN_FILES_ON_MACOS):
         allowed = wanted if hard == resource.RLIM_INFINITY else min(wanted, hard)
         if open_file_limit() < allowed:

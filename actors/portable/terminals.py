@@ -3,6 +3,8 @@
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager
+lazy import termios  # Windows lacks it.
+lazy import tty  # Windows lacks it.
 
 if sys.platform == "win32":
     import ctypes
@@ -59,9 +61,6 @@ else:
     @contextmanager
     def single_keys(terminal: int, *, is_raw: bool) -> Iterator[None]:
         """Deliver keys without Enter and without an echo. With `is_raw`, Ctrl-C is a key, too."""
-        import termios
-        import tty
-
         before = termios.tcgetattr(terminal)
         try:
             (tty.setraw if is_raw else tty.setcbreak)(terminal, termios.TCSADRAIN)  # What was typed before is kept.

@@ -3,10 +3,8 @@
 import re
 from collections import Counter
 from collections.abc import Collection, Mapping
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from ..responses import ProblemView
+lazy from ..responses import ProblemView
 
 _WORD = re.compile(r"(?<![\w:.-])[\w:.-]*\w(?:::)?|\[[0-9a-f:]+\]")
 _GENERATED_NAME = re.compile(r"node_\d+")

@@ -9,14 +9,13 @@ import json
 import os
 import resource
 import sys
+lazy import grp  # Windows lacks it.
+lazy import pwd  # Windows lacks it.
 
 
 def owner_of(user: str) -> tuple[int, int]:
     """Look up the user ID and the group ID for `name`, `name:group`, `uid` or `uid:gid`. Raises KeyError for unknown
     names."""
-    import grp
-    import pwd
-
     name, _, group = user.partition(":")
     if name.isdigit():
         uid = int(name)

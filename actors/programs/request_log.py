@@ -21,6 +21,7 @@ from binascii import unhexlify
 from bisect import bisect_left
 from contextlib import suppress
 from functools import lru_cache
+lazy import fcntl  # Windows lacks it.
 
 MAX_BYTES = 100 << 20
 MAX_FILE_BYTES = 4 << 20
@@ -56,8 +57,6 @@ _UNLOGGED = UNLOGGED.encode()
 
 
 def main() -> None:
-    import fcntl  # The server imports this module on all systems.
-
     lock = os.open(LOCK, os.O_RDWR | os.O_CREAT, 0o600)
     try:
         fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

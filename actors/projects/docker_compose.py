@@ -11,6 +11,7 @@ from contextlib import suppress
 from itertools import chain
 from pathlib import Path
 from typing import NamedTuple
+lazy from importlib.metadata import PackageNotFoundError, files, version
 
 from ..installed_paths import PROGRAMS
 from .compose_versions import SYSTEM_COMMANDS, TIMEOUT_S, ask_compose_version
@@ -88,8 +89,6 @@ def _packaged_commands() -> Iterator[tuple[str]]:
 
 def _packaged_programs() -> dict[Path, bool]:
     """Return the installed Compose programs, each with whether it claims to be the pinned version."""
-    from importlib.metadata import PackageNotFoundError, files, version  # Not needed with a recent Compose.
-
     candidates = {}
     for package in _PACKAGES:
         with suppress(PackageNotFoundError):

@@ -4,14 +4,12 @@ import functools
 import sys
 from collections.abc import Mapping
 from pathlib import Path
-from typing import IO, TYPE_CHECKING, Any
+from typing import IO, Any
 
 from ..parsing.compose import variables
 from ..parsing.expansion import LARGEST_SPECS
 from ..storage.text_files import decoded, with_newlines
-
-if TYPE_CHECKING:
-    from ..parsing.yaml_document import Document
+lazy from ..parsing.yaml_document import Document, InvalidYaml
 
 
 class WrongFile(ValueError):
@@ -57,8 +55,6 @@ def read_yaml(path: Path) -> Any:
 
 def read_document(path: Path) -> Document:
     """Parse a file, with the positions of its values. Raises WrongFile."""
-    from ..parsing.yaml_document import Document, InvalidYaml  # Most commands read no file.
-
     try:
         text = with_newlines(decoded(read_bytes(path)))
         document = Document(text, str(path), with_aliases=True)

@@ -4,6 +4,7 @@ import os
 from collections.abc import Iterable, Mapping
 from contextlib import suppress
 from pathlib import Path
+lazy from pwd import getpwnam  # Windows lacks it.
 
 from ..portable.machine import user_id
 
@@ -12,8 +13,6 @@ def find_sudo_home() -> str:
     """Return the home directory of the user who has become root with sudo, if anybody has."""
     if not os.environ.get("SUDO_USER") or user_id() != 0:
         return ""
-    from pwd import getpwnam  # Windows lacks it.
-
     with suppress(KeyError):
         return getpwnam(os.environ["SUDO_USER"]).pw_dir
     return ""

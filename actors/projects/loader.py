@@ -55,6 +55,8 @@ from .sources import (
     readable,
     variable_files,
 )
+lazy from ..parsing.compose.document import read_stack
+lazy from ..parsing.errors import InvalidCall
 
 TIMEOUT_S = 60.0
 NOT_ENABLED = f"{NONE_ENABLED}; enable one with --profile"
@@ -323,9 +325,6 @@ def _explained(errors: str, sources: Sources, stack: str) -> str:
 def _place_and_hint(sources: Sources, stack: str) -> str:
     """Return our own reader's explanation of the mistake, or an empty string if it has none. If the reader can locate
     the mistake, raise WrongFile with the position and a suggestion instead."""
-    from ..parsing.compose.document import read_stack
-    from ..parsing.errors import InvalidCall
-
     try:
         document = _load_plain(sources, stack).document
         if not document["services"] and any(

@@ -6,6 +6,8 @@ Commands such as `down` and `logs` thus also work while a variable or an `env_fi
 import os
 from pathlib import Path
 
+lazy import yaml
+
 from ..storage.text_files import read_text
 from .dotenv_file import variables_of
 from .file import WrongFile, read_yaml, with_variables
@@ -29,8 +31,6 @@ def find_project_name(sources: Sources) -> str:
 
 def _read_name(file: Path) -> str:
     """Read the top-level `name`. No values are constructed, so tags such as `!reset` need not be known."""
-    import yaml
-
     try:
         documents = list(yaml.compose_all(read_text(file), Loader=yaml.SafeLoader))
     except (OSError, ValueError, RecursionError, yaml.YAMLError) as error:

@@ -8,6 +8,7 @@ from typing import Any
 
 from .file import WrongFile
 from .home import expand_home
+lazy from ..state.specs.containers import security_option
 
 
 def add_profiles(document: dict[str, Any], folder: Path, environ: Mapping[str, str]) -> None:
@@ -20,8 +21,6 @@ def add_profiles(document: dict[str, Any], folder: Path, environ: Mapping[str, s
 
 
 def _with_profile(option: Any, folder: Path, environ: Mapping[str, str], service: str) -> Any:
-    from ..state.specs.containers import security_option  # Slow to import, and rarely needed.
-
     name, value = security_option(str(option))
     if name != "seccomp" or value in ("", "unconfined", "builtin") or value.startswith("{"):
         return option

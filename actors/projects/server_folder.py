@@ -7,6 +7,8 @@ from collections.abc import Mapping
 from contextlib import suppress
 from pathlib import Path
 
+lazy import dotenv
+
 from ..storage.text_files import read_text
 
 _OWN_FILES = ("0/home.json", "0@home", ".runtimes/id")
@@ -26,7 +28,5 @@ def _read_data_dir(folder: Path) -> str:
     that Compose accepts."""
     with suppress(OSError, ValueError):
         if (folder / ".env").is_file() and "DATA_DIR" in (text := read_text(folder / ".env")):
-            import dotenv
-
             return dotenv.dotenv_values(stream=io.StringIO(text), interpolate=False).get("DATA_DIR") or ""
     return ""

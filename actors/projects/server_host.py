@@ -4,6 +4,7 @@ import os
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
+lazy import fcntl  # Windows lacks it.
 
 import msgspec
 
@@ -56,8 +57,6 @@ class ServerHost(msgspec.Struct, frozen=True, kw_only=True):
 
     @contextmanager
     def _editing_permissions(self) -> Iterator[list[Permission]]:
-        import fcntl  # Clients on other machines may lack it.
-
         folder = Path(self.folder)
         lock = os.open(Path(self.folder, "id"), os.O_RDONLY)
         try:

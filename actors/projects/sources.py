@@ -12,6 +12,7 @@ from contextlib import contextmanager
 from pathlib import Path
 from typing import NamedTuple
 from urllib.parse import urlsplit
+lazy from tempfile import TemporaryDirectory
 
 from ..storage.text_files import read_text
 from .dotenv_file import decode_variables, parse_variables
@@ -110,8 +111,6 @@ def readable(sources: Sources) -> Iterator[Sources]:
     if all(text.encode() == content.replace(b"\r\n", b"\n") for text, content in zip(texts, contents, strict=True)):
         yield sources
         return
-    from tempfile import TemporaryDirectory  # `ps` starts faster without it.
-
     with TemporaryDirectory(prefix="raftyard-") as copies:
         names = [Path(copies) / f"{i}.env" for i in range(len(texts))]
         for name, text in zip(names, texts, strict=True):

@@ -1,7 +1,7 @@
 """Membership changes: adding or removing one voter (§4.1, §4.2), any other change (§4.3), and leadership transfer
 (§3.10)."""
 
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from . import read_index, replication, roles
 from .events import (
@@ -17,11 +17,8 @@ from .events import (
 )
 from .membership import Membership, encode_membership
 from .progress import Progress, ProgressState
-from .role import LEADER
-
-if TYPE_CHECKING:
-    from .core import Raft
-
+from .role import Role
+lazy from .core import Raft
 
 # --- Membership ---
 
@@ -149,7 +146,7 @@ def enter(raft: Raft, membership: Membership) -> None:
     """Put a membership into effect: either a new one, or the previous one after a change was removed from the log."""
     raft.membership = membership
     raft.news.append(MembershipChanged(membership=membership))
-    if raft.role is LEADER:
+    if raft.role is Role.LEADER:
         for member in membership.members:
             if member != raft.member and member not in raft.peers:
                 raft.peers[member] = Progress(raft.log.last_index + 1, raft.now_ns)

@@ -1,6 +1,6 @@
 """Elections: timeouts, pre-votes, votes, and messages of other terms (§3.4, §3.6, §9.6)."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from .events import (
     NEVER_NS,
@@ -23,9 +23,7 @@ from .roles import (
     know_leader,
     redraw_deadline,
 )
-
-if TYPE_CHECKING:
-    from .core import Raft
+lazy from .core import Raft
 
 
 def first_deadline(raft: Raft) -> int:

@@ -5,14 +5,11 @@ that index has been applied. All reads that arrive during a round share the next
 """
 
 from collections import deque
-from typing import TYPE_CHECKING
 
 from . import replication
 from .events import NEVER_NS, ReadFailed, ReadIndexReply, ReadIndexRequest, ReadReady, ReadRequest
 from .membership import reached_by_majority
-
-if TYPE_CHECKING:
-    from .core import Raft
+lazy from .core import Raft
 
 
 class Reads:

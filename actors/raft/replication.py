@@ -1,16 +1,12 @@
 """Replicates entries from the leader's log to all members, and determines when they are committed (§3.5, §3.6.2,
 §10.2)."""
 
-from typing import TYPE_CHECKING
-
 from . import changing, read_index, roles, snapshots
 from .events import NEVER_NS, Accepted, Append, AppendReply, CommittedConflict, Propose
 from .membership import InvalidMembership, decode_membership, name_of, reached_by_majority
 from .progress import Progress, ProgressState
-from .role import LEADER
-
-if TYPE_CHECKING:
-    from .core import Raft
+from .role import Role
+lazy from .core import Raft
 
 _PROBE, _REPLICATE, _SNAPSHOT = ProgressState.PROBE, ProgressState.REPLICATE, ProgressState.SNAPSHOT
 
@@ -26,7 +22,7 @@ MAX_BYTES_BEFORE_HEARTBEAT = 256 << 10
 def on_propose(raft: Raft, event: Propose) -> None:
     """Append proposed entries to the leader's log, or refuse them. The leader sends them immediately, in parallel with
     its own write (§10.2.1)."""
-    if raft.role is not LEADER:
+    if raft.role is not Role.LEADER:
         roles.refuse(raft, event.ref, "no leader" if raft.leader is None else "not leader")
         return
     payloads = event.payloads

@@ -1,14 +1,10 @@
 """The only functions that change a member's role."""
 
-from typing import TYPE_CHECKING
-
 from . import read_index, replication
 from .events import NEVER_NS, NO_OP, BecameLeader, LeaderKnown, Refused, SteppedDown
 from .progress import Progress
 from .role import Role
-
-if TYPE_CHECKING:
-    from .core import Raft
+lazy from .core import Raft
 
 
 def role_at_rest(raft: Raft) -> Role:

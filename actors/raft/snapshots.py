@@ -5,8 +5,6 @@ The core never stores the data of the state machine. The leader requests one par
 the follower confirms them. The follower combines the parts and passes the whole snapshot to its caller.
 """
 
-from typing import TYPE_CHECKING
-
 from . import changing, replication
 from .events import (
     AppendReply,
@@ -19,10 +17,7 @@ from .events import (
     SnapshotTaken,
 )
 from .progress import Progress, ProgressState, Sending
-
-if TYPE_CHECKING:
-    from .core import Raft
-
+lazy from .core import Raft
 
 # --- The own snapshot ---
 

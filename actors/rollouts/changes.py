@@ -11,6 +11,7 @@ from typing import Any, NamedTuple
 from ..errors import NoLeader, NotPermitted, QueueFull, RolloutFailed, TimedOut, Unavailable, UnknownService
 from ..polling import poll_until_timeout
 from .waiting import choose_pause_s, poll_rollout
+lazy from ..responses import DrainView, RolloutView
 
 Repeats = tuple[type[Unavailable], ...]
 """The errors after which a request is sent again."""

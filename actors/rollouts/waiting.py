@@ -1,14 +1,11 @@
 """Waits for the server's verdict on a change, in real or in virtual time."""
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..errors import RolloutFailed, RolloutStuck, Unavailable
 from ..polling import poll_until_timeout
-
-if TYPE_CHECKING:
-    from ..responses import ChangedService, DrainView, RolloutView
-
+lazy from ..responses import ChangedService, DrainView, RolloutView
 
 MAX_BACKUP_WITHIN_S = 86_400.0
 MIN_PAUSE_S, MAX_PAUSE_S = 0.05, 0.3

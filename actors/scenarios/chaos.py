@@ -1,15 +1,13 @@
 """Random faults that only depend on the seed, after which the cluster must recover in time."""
 
 from random import Random
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..causes.kinds import ChaosFault
 from ..causes.stored import encode
 from .format import PART_FAULTS, Chaos
 from .quantities import ns_of
-
-if TYPE_CHECKING:
-    from .simulation import Simulation
+lazy from .simulation import Simulation
 
 KEYS = ("x", "y", "z")
 CLIENT_PAUSE_NS = 100_000_000

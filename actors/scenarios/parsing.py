@@ -54,7 +54,7 @@ from .wording import YAML_WORDS, choice_of, shown, suggest_verb, words_for
 
 SECTIONS = ("scenario", "version", "about", "seed", "clock", "cluster", "always", "steps", "chaos")
 VERSION = 1
-_WRONG = object()
+_WRONG = sentinel("_WRONG")
 
 
 def read_scenario_file(file: FilePath | str, nodes: Sequence[str] | None = None, hosts: Sequence[str] = ()) -> Scenario:

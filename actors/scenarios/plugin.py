@@ -22,15 +22,19 @@ import warnings
 from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy from traceback import format_exception, walk_tb
 
 import pytest
 
 from ..crashes import collectors
 from . import _sometimes_collectors
-
-if TYPE_CHECKING:
-    from .reports.seed_tally import SeedTally
+lazy from . import play, read_scenario_file
+lazy from .document import WrongScenario
+lazy from .reports.seed_tally import SeedTally
+lazy from .simulation import Simulation
+lazy from .stage import ScenarioFailed
+lazy from .summary import event_line, told
 
 _END = ".scenario.yaml"
 _FAILED_BY = pytest.StashKey[BaseException]()
@@ -129,9 +133,6 @@ class ScenarioItem(pytest.Item):
 
     def runtest(self) -> None:
         """Run the scenario. Its seed and its digest become properties of the test in JUnit XML."""
-        from . import play, read_scenario_file
-        from .summary import event_line, told
-
         outcome = play(read_scenario_file(self.path), seed=self.seed)
         self.user_properties += [("seed", outcome.seed), ("digest", outcome.digest)]
         self.config.stash[_SOMETIMES].update(outcome.sometimes)
@@ -144,8 +145,6 @@ class ScenarioItem(pytest.Item):
 
     def repr_failure(self, excinfo: pytest.ExceptionInfo[BaseException], style: Any = None) -> Any:
         """The report for the user: the result of the run, or the errors in the file, without a traceback."""
-        from .document import WrongScenario
-
         if isinstance(excinfo.value, _Failed | WrongScenario):
             return str(excinfo.value)
         return super().repr_failure(excinfo, style)
@@ -221,8 +220,6 @@ class _SeedCampaigns:
         if report.nodeid not in self._failed_tests:
             self._passed[campaign] += 1
         if results and campaign not in self._tallies:
-            from .reports.seed_tally import SeedTally
-
             self._tallies[campaign] = SeedTally(seeds)
         if tally := self._tallies.get(campaign):
             tally.add_seed(results)
@@ -259,8 +256,6 @@ def pytest_runtest_makereport(item: pytest.Item, call: pytest.CallInfo[None]) ->
 
 
 def _fail_unless_expected(item: pytest.Item, crashes: list[tuple[str, BaseException]]) -> None:
-    from traceback import format_exception
-
     expected = tuple(marker.kwargs.get("raises", BaseException) for marker in item.iter_markers("expect_crash"))
     unexpected = [crash for crash in crashes if not (isinstance(crash[1], expected) or _has_reached(item, crash[1]))]
     reports = [
@@ -274,8 +269,6 @@ def _fail_unless_expected(item: pytest.Item, crashes: list[tuple[str, BaseExcept
 
 def _has_reached(item: pytest.Item, error: BaseException) -> bool:
     """Whether the error has reached the test function itself, rather than being caught by the program under test."""
-    from traceback import walk_tb
-
     name = getattr(item, "originalname", None)
     return any(frame.f_code.co_name == name for frame, _ in walk_tb(error.__traceback__))
 
@@ -291,9 +284,6 @@ def cluster_seed(request: pytest.FixtureRequest) -> int:
 def cluster(request: pytest.FixtureRequest, cluster_seed: int) -> Iterator[Any]:
     """A `Simulation` with five nodes on the virtual clock. `@pytest.mark.parametrize("cluster", [{"nodes": 3}],
     indirect=True)` changes its arguments. At the end, all properties are checked."""
-    from .simulation import Simulation
-    from .stage import ScenarioFailed
-
     options = {"seed": cluster_seed} | dict(getattr(request, "param", {}))
     # Not with record_property, which causes a warning if a JUnit report is written.
     request.node.user_properties.append(("seed", options["seed"]))

@@ -4,7 +4,7 @@ import zlib
 from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -12,9 +12,7 @@ from ..causes.core import write_storage_full
 from .base import DiskUnwritable, StorageBroken, StorageDamaged
 from .disk_space import is_disk_full, is_disk_unwritable
 from .durable_files import replace_file
-
-if TYPE_CHECKING:
-    from .encryption import Cipher
+lazy from .encryption import Cipher
 
 FORMAT = 1
 """Files with another format are rejected with an explanation."""

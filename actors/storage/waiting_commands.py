@@ -8,7 +8,6 @@ import os
 from contextlib import suppress
 from errno import ENOSPC
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -17,9 +16,7 @@ from .checked_file import broken, encode_checked, read_checked
 from .durable_files import replacing
 from .simulated import DiskFaults
 from .simulated_disk import SimulatedDisk
-
-if TYPE_CHECKING:
-    from .encryption import Cipher
+lazy from .encryption import Cipher
 
 _PREFIX = "waiting-"
 

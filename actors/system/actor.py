@@ -1,13 +1,11 @@
 """The base class of Raftyard's actors, and of the actors that its users write."""
 
-from typing import TYPE_CHECKING, Any, ClassVar, Literal, NoReturn, Self
+from typing import Any, ClassVar, Literal, NoReturn, Self
 
 import pykka
 
 from .pykka_bridge import Inbox, Reply, Stopped
-
-if TYPE_CHECKING:
-    from .context import Context
+lazy from .context import Context
 
 
 class Actor(pykka.Actor):

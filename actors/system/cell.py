@@ -6,15 +6,13 @@ from collections.abc import Callable
 from enum import Enum
 from queue import SimpleQueue
 from threading import Lock, RLock
-from typing import TYPE_CHECKING, Any, Literal
+from typing import Any, Literal
 
 from .messages import Restart
 from .promise import Promise
-
-if TYPE_CHECKING:
-    from .actor import Actor
-    from .context import Context, Timer
-    from .stack import Stack
+lazy from .actor import Actor
+lazy from .context import Context, Timer
+lazy from .stack import Stack
 
 
 class Control(Enum):

@@ -12,7 +12,7 @@ from functools import cache, lru_cache, wraps
 from random import Random
 from threading import Lock, Semaphore, local
 from types import TracebackType
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from uuid import UUID
 
 import pykka
@@ -26,10 +26,8 @@ from .pykka_bridge import FromPykka, Reply, handles_own_failures, pykka_logger
 from .stack import interruptible
 from .standard_waits import find_simulation, list_own_systems, wait_for_notification
 from .waits import Awaited
-
-if TYPE_CHECKING:
-    from .context import Context
-    from .system import System
+lazy from .context import Context
+lazy from .system import System
 
 _HONOURED_HOOKS = ("_handle_receive", "_handle_failure")
 _REFUSED_HOOKS = [

@@ -3,21 +3,18 @@ internals of Pykka this needs, and why."""
 
 import logging
 from dataclasses import dataclass, field
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import pykka
+lazy from pykka._envelope import Envelope
 
 from ..crashes import record_crash
 from .errors import AskInHandler
 from .promise import Promise
-
-if TYPE_CHECKING:
-    from pykka._envelope import Envelope
-
-    from .actor import Actor
-    from .cell import Cell
-    from .context import Context
-    from .system import System
+lazy from .actor import Actor
+lazy from .cell import Cell
+lazy from .context import Context
+lazy from .system import System
 
 _logger = logging.getLogger("raftyard")
 pykka_logger = logging.getLogger("pykka")

@@ -15,7 +15,7 @@ from heapq import heapify
 from math import inf
 from random import Random
 from threading import Lock, RLock, Thread, Timer, current_thread, get_ident
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..crashes import record_crash
 from .actor import Actor
@@ -30,9 +30,7 @@ from .other_threads import OtherThreads, sleep_briefly
 from .promise import Promise
 from .pykka_bridge import FromPykka
 from .stack import Blockage, Stack, ThreadStack, current_stack, is_at_lock, is_at_socket, real_join
-
-if TYPE_CHECKING:
-    from .virtual import Virtual
+lazy from .virtual import Virtual
 
 _logger = logging.getLogger("raftyard")
 

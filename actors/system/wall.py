@@ -4,6 +4,7 @@ Times are in milliseconds since 1970 in UTC.
 """
 
 from datetime import UTC, datetime, timedelta, tzinfo
+lazy from zoneinfo import ZoneInfo, available_timezones
 
 from ..errors import nearest_word
 
@@ -41,8 +42,6 @@ def existing_ms(local: datetime, zone: tzinfo | None) -> int:
 def _zone(name: str) -> tzinfo:
     if name == "UTC":
         return UTC  # Needs no time zone data.
-    from zoneinfo import ZoneInfo, available_timezones  # Imported here, because most servers only use UTC.
-
     try:
         return ZoneInfo(name)
     except ValueError, OSError, LookupError:

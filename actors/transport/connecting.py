@@ -6,6 +6,7 @@ from typing import Any
 
 from ..errors import InvalidRequest
 from .interface import ActorLocations, Transport
+lazy from .secret_transport import SecretTransport
 
 
 def connect(
@@ -27,13 +28,12 @@ def connect(
     Raises InvalidRequest, and PortInUse.
     """
     with needing_pyzmq():
-        from .secret_transport import SecretTransport
-    return SecretTransport(me, peers, secret, places, deliver, disconnected, listen)
+        return SecretTransport(me, peers, secret, places, deliver, disconnected, listen)
 
 
 @contextmanager
 def needing_pyzmq() -> Iterator[None]:
-    """Raise InvalidRequest if an import in this block lacks pyzmq."""
+    """Raise InvalidRequest if a lazy import in this block lacks pyzmq."""
     try:
         yield
     except ModuleNotFoundError as error:

@@ -9,6 +9,8 @@ from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from threading import Lock, Thread, current_thread
 from typing import Any, Self
+lazy import asyncio
+lazy from concurrent.futures import Future
 
 
 class Following[Item](Generator[Item]):
@@ -44,8 +46,6 @@ class Following[Item](Generator[Item]):
             await self._call_in_thread(self._items.close)
 
     async def _call_in_thread(self, call: Callable[[], Any]) -> Any:
-        import asyncio  # The caller has loaded it; other programs start without it.
-
         self._reader = reader = _Reader(call, self._items.close)
         reader.start()
         try:
@@ -74,8 +74,6 @@ class _Reader(Thread):
     """Makes one blocking call for asyncio."""
 
     def __init__(self, call: Callable[[], Any], clean_up: Callable[[], None]) -> None:
-        from concurrent.futures import Future  # It imports `logging`, which would slow every command down.
-
         super().__init__(name="raftyard-following", daemon=True)
         self.result: Future[Any] = Future()
         self.result.set_running_or_notify_cancel()

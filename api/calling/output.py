@@ -7,6 +7,7 @@ from collections.abc import Generator, Iterable, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime
 from typing import Any, Literal, NotRequired, TypedDict, cast, overload
+lazy import logging
 
 from raftyard.actors.errors import InvalidRequest, RaftyardError, TimedOut, Unavailable, UnknownService
 
@@ -200,8 +201,6 @@ class OutputVerbs(HttpClient):
     def _read_log(self, path: str, query: Answer, service: str) -> list[Any]:
         answer = self.ask("GET", path, **query)
         for omission in answer["metadata"].get("omitted", ()):
-            import logging  # Imported here, because commands start faster without it.
-
             logging.getLogger("raftyard").warning("logs are incomplete service=%s reason=%s", service, omission)
         return list(answer["results"])
 

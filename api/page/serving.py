@@ -4,7 +4,8 @@ from collections.abc import Mapping
 from functools import cached_property
 from hashlib import sha256
 from pathlib import Path
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
+lazy from wsgiref.types import WSGIEnvironment
 
 import falcon
 from falcon import Request, Response
@@ -12,9 +13,6 @@ from falcon import Request, Response
 from ..errors import NotFound
 from ..formats.json_responses import answer
 from .assets import TYPES, assets
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIEnvironment
 
 PageMode = Literal["full", "secure", "read-only", "off"]
 """`full`: clicks change the cluster, as far as the token allows. `read-only`: they only fill in the curl command.

@@ -7,6 +7,7 @@ from ..formats.json_responses import answer
 from ..interface import Clusters
 from ..schemas import Health
 from ..table import Resource
+lazy from .metrics import text_of  # It needs an extra, and many servers are never asked.
 
 TEXT = "text/plain; version=0.0.4; charset=utf-8"
 """The format of Prometheus."""
@@ -49,10 +50,8 @@ class MetricsResource(Resource):
     def on_get(self, req: Request, resp: Response) -> None:
         """The metrics of this host, for Prometheus."""
         try:
-            # Loading it takes time and memory, and many servers are never asked.
-            from .metrics import text_of
+            resp.data = text_of(self._clusters.metrics())
         except ImportError:
             missing = "there are no metrics without the Python package prometheus-client"
             raise NotFound(missing, "pip install prometheus-client") from None
-        resp.data = text_of(self._clusters.metrics())
         resp.content_type = TEXT

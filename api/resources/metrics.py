@@ -2,14 +2,13 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import TYPE_CHECKING, Literal
+from typing import Literal
 
 from prometheus_client import core, generate_latest  # type: ignore[import-not-found, unused-ignore]
 
 from raftyard.build import build_version
 
-if TYPE_CHECKING:
-    from ..interface import HostMetrics
+lazy from ..interface import HostMetrics
 
 Samples = Iterable[tuple[Sequence[str], float]]
 """Each sample has the values of its labels, and the metric's value."""

@@ -4,16 +4,20 @@ import re
 from collections.abc import Callable
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
+
+lazy from raftyard.actors.storage.encryption import Cipher
+lazy from raftyard.server.encryption_key import add_key, open_cipher
 
 from ..errors import Invalid
 from ..server_options import read_data_options, with_stored_data
 from ..wrapping import echo_wrapped
-
-if TYPE_CHECKING:
-    from raftyard.actors.storage.encryption import Cipher
+lazy from . import files, recovery
+lazy from .installed_data import become_owner_of, settings_for
+lazy from .schedule import manage_backups
+lazy from .whole_cluster import restore_cluster
 
 _password_stdin = click.option(
     "--password-stdin",
@@ -53,15 +57,11 @@ def backup(
     if not to and (schedule or password_stdin):
         raise click.UsageError("--schedule and --password-stdin need --to REPOSITORY.")
     if file is not None:
-        from . import files
-
         _point_out_bare_name(str(file))
         _carry_out(lambda folder, cipher: files.backup(folder, file, cipher), data, ephemeral)
     elif any(read_data_options(data, ephemeral)):
         raise Invalid(f"--{actions[0]} uses the running server; omit --data and --ephemeral")
     else:
-        from .schedule import manage_backups
-
         manage_backups(actions[0], to or "", schedule or "", reads_stdin=password_stdin)
 
 
@@ -91,15 +91,11 @@ def restore(file: Path | None, repository: str | None, data: Path | None, epheme
     directory, without settings and volumes.
     """
     if file is not None and not (repository or any(options.values())):
-        from . import files
-
         _carry_out(lambda folder, cipher: files.restore(file, folder, cipher), data, ephemeral, must_exist=False)
         return
     data, ephemeral = read_data_options(data, ephemeral)
     if file is not None or not repository or ephemeral:
         raise click.UsageError("Specify either FILE, or --from REPOSITORY with its options.")
-    from .whole_cluster import restore_cluster
-
     restore_cluster(repository, data, **options)
 
 
@@ -111,12 +107,11 @@ def recover(accept_loss: bool, data: Path | None, ephemeral: bool) -> None:
 
     Use this only if they will never return, and stop the server first. This host then continues alone.
     """
-    from . import recovery
-    from .installed_data import become_owner_of
+    recover_data = recovery.recover  # The owner of the data may not be allowed to import it.
 
     def as_owner(folder: Path, cipher: Cipher | None) -> str:
         become_owner_of(folder)
-        return recovery.recover(folder, cipher, accepts_loss=accept_loss)
+        return recover_data(folder, cipher, accepts_loss=accept_loss)
 
     _carry_out(as_owner, data, ephemeral)
 
@@ -127,10 +122,6 @@ def rotate_key() -> None:
 
     At its next start, the server encrypts all of its data with the new key. Older backups still need the old keys.
     """
-    from raftyard.server.encryption_key import add_key
-
-    from .installed_data import settings_for
-
     key_file = settings_for(None).key_file
     if key_file is None:
         raise Invalid("KEY_FILE names no file, so nothing is encrypted; set it in .env or the environment")
@@ -141,10 +132,6 @@ def _carry_out(
     action: Callable[[Path, Cipher | None], str], data: Path | None, ephemeral: bool, *, must_exist: bool = True
 ) -> None:
     """Run a command on the data directory, and print its result in one line."""
-    from raftyard.server.encryption_key import open_cipher
-
-    from .installed_data import settings_for
-
     data, ephemeral = read_data_options(data, ephemeral)
     if ephemeral:
         raise Invalid("--ephemeral stores nothing that could be backed up; specify the data directory with --data")

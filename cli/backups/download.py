@@ -19,6 +19,7 @@ from raftyard.actors.state.values.cluster_backups import NAME
 from raftyard.actors.state.values.commands import RULES
 from raftyard.actors.state.values.volume_backups import EMPTY, Snapshot, describe_cut
 from raftyard.server.archive import FORMAT, ClusterArchive
+lazy from raftyard.actors.runtimes.processes.volume_backups import LocalPlace  # Windows cannot import it.
 
 from ..errors import Failed
 from ..install.ssh_agent import agent_variable
@@ -34,8 +35,6 @@ class _Version(msgspec.Struct):
 
 def download_archive(access: VolumeBackup, id: str | None, *, is_trial: bool) -> tuple[Snapshot, ClusterArchive]:
     """Return the backup with this ID, or the latest whole one that has services. Raises Failed."""
-    from raftyard.actors.runtimes.processes.volume_backups import LocalPlace  # Windows cannot import this.
-
     os.environ.update(agent_variable(os.environ, os.getppid()))
     task = BackupTask(
         kind="list", volume=NAME, name=NAME, node="this server", settings=access, is_first=True, is_read_only=is_trial

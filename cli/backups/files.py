@@ -14,7 +14,6 @@ from datetime import UTC, datetime
 from pathlib import Path
 from shlex import quote
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -33,14 +32,12 @@ from raftyard.api.calling.http_client import NoServer
 from raftyard.build import build_version
 from raftyard.server import plain_http
 from raftyard.server.installed_settings import settings_of_installed_server
+lazy from raftyard.actors.storage.encryption import Cipher
 
 from ..client.connection import connect
 from ..errors import Failed
 from .hosts import Copy, copy_clusters, in_one_process
 from .installed_data import is_installed_data
-
-if TYPE_CHECKING:
-    from raftyard.actors.storage.encryption import Cipher
 
 FORMAT = 3
 """The format of the backup file. Newer formats are rejected. Format 1 identified members only by their names. Format 3

@@ -6,7 +6,6 @@ differ.
 """
 
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -20,12 +19,10 @@ from raftyard.actors.raft.membership import Membership, encode_membership
 from raftyard.actors.state.values import commands
 from raftyard.actors.storage.base import StorageBroken, membership_before
 from raftyard.actors.storage.folder import ClusterFolder, DataFolder, HomeFile
+lazy from raftyard.actors.storage.encryption import Cipher
 
 from ..errors import Failed
 from .files import up_to_date
-
-if TYPE_CHECKING:
-    from raftyard.actors.storage.encryption import Cipher
 
 
 class CannotRecover(Failed):

@@ -36,6 +36,7 @@ from .suggestions import (
     list_stack_services,
     suggest_name,
 )
+lazy from ..output.screen import keep_showing
 
 _ALIASES = {"inspect": ("show",), "list": ("ls",), "remove": ("rm",)}
 COMPLETION_TIMEOUT_S = 2.0
@@ -158,8 +159,6 @@ def shown_as(layout: Layout, *, has_addresses: bool = False) -> Callable[[Callab
                 return lay_out(layout, with_node_names(client, answer) if has_addresses else answer, output)
 
             if watch:
-                from ..output.screen import keep_showing
-
                 keep_showing(render)
             for line in render():
                 click.echo(line)

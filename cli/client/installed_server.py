@@ -1,21 +1,18 @@
 """How commands find the server that `raftyard install` has installed on this machine."""
 
 import os
-from typing import TYPE_CHECKING
 
 from raftyard.actors.installed_paths import ADDRESS, SETTINGS
 from raftyard.server.installed_settings import settings_of_installed_server
+lazy from raftyard.api.client import Client
+lazy from raftyard.server.setting_values import PORT, read_variables
+lazy from raftyard.server.tokens import find_token
 
-if TYPE_CHECKING:
-    from raftyard.api.client import Client
+lazy from .server_address import load_for_client
 
 
 def installed_client(timeout_s: float) -> Client:
     """Return a client for the installed server, whatever other server the environment names."""
-    from raftyard.api.client import Client
-
-    from .server_address import load_for_client
-
     url, token = load_for_client(SETTINGS.parent, {}, settings_of_installed_server)
     return Client(url, token=token, timeout_s=timeout_s)
 
@@ -26,7 +23,4 @@ def find_installed_server() -> dict[str, str]:
     result is empty."""
     if (settings := settings_of_installed_server()) or not os.access(ADDRESS, os.R_OK):
         return settings
-    from raftyard.server.setting_values import PORT, read_variables
-    from raftyard.server.tokens import find_token
-
     return {} if find_token(f"http://localhost:{PORT}") else read_variables(ADDRESS)

@@ -1,16 +1,14 @@
 """Replaces the addresses of nodes in a response by the names that people know."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from raftyard.actors.errors import NotPermitted
 from raftyard.actors.problems.hostnames import distinct, labelled
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import NodeView
 
 from ..output.printing import Answer
 from ..output.tables import NODES
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import NodeView
 
 
 def with_node_names(client: Client, answer: Any, *, for_sentences: bool = False) -> Any:

@@ -9,6 +9,7 @@ from raftyard.api.client import Client
 
 from .lookups import current_project, find_service
 from .stated_project import stated_project
+lazy from .volume_names import full_volume_name
 
 
 class ShortNames(click.Argument):
@@ -31,8 +32,6 @@ class VolumeArgument(ShortNames):
     """Names volumes."""
 
     def expand_name(self, client: Client, name: str) -> str:
-        from .volume_names import full_volume_name
-
         stated = stated_project()
         return full_volume_name(client, name, stated or current_project(), is_stated=bool(stated))
 

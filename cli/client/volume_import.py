@@ -8,7 +8,7 @@ import os
 import stat
 import tarfile
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -19,15 +19,20 @@ from raftyard.actors.state.specs.service import ServiceSpec
 from raftyard.actors.state.specs.ties import tie_of
 from raftyard.api.client import Client
 from raftyard.projects.server_facts import deployed_services
+lazy from raftyard.actors.parsing.compose.document import read_stack
+lazy from raftyard.actors.runtimes.containers.client.api import EngineFailure
+lazy from raftyard.actors.runtimes.containers.volumes.writers import container_writers
+lazy from raftyard.actors.runtimes.interface import DataMount, EngineAway, EngineRefused
+lazy from raftyard.actors.runtimes.volume_writers import still_writes
+lazy from raftyard.actors.state.specs.containers import Mount
+lazy from raftyard.actors.state.specs.volumes import name_of, staying_mounts
+lazy from raftyard.server.user_engine import user_engine
 
 from ..errors import Failed
 from ..wrapping import echo_wrapped
 from .answered_specs import decode_spec
 from .replica_names import started_replica
 from .tar_streams import exit_code_of, sending_archive
-
-if TYPE_CHECKING:
-    from raftyard.actors.state.specs.containers import Mount
 
 _START_S = 300
 _HAS_DATA = 3
@@ -38,9 +43,6 @@ def import_directories(
     client: Client, stack: str, document: dict[str, Any], directories: Mapping[str, str], image: str
 ) -> None:
     """Fill these volumes of the document, each from its directory. Raises Failed."""
-    # Imported here, because other commands for stacks need neither the parser nor NumPy.
-    from raftyard.actors.parsing.compose.document import read_stack
-
     services = deployed_services(client, stack).values()
     deployed = {service["name"]: decode_spec(service["spec"]) for service in services}
     specs = [keep_settings(spec, deployed.get(name)) for name, spec in read_stack(stack, document).services]
@@ -61,12 +63,6 @@ def import_directories(
 def _check_no_writers(directories: tuple[str, ...]) -> None:
     """Raise Failed if a container on this machine writes to one of these directories. Such a container may have data
     that is still only in memory."""
-    from raftyard.actors.runtimes.containers.client.api import EngineFailure
-    from raftyard.actors.runtimes.containers.volumes.writers import container_writers
-    from raftyard.actors.runtimes.interface import DataMount, EngineAway, EngineRefused
-    from raftyard.actors.runtimes.volume_writers import still_writes
-    from raftyard.server.user_engine import user_engine
-
     try:
         api = user_engine()
         mounts = [DataMount(os.path.abspath(directory)) for directory in directories]
@@ -127,8 +123,6 @@ def _listing(directory: str) -> dict[str, object]:
 
 def _mounts(spec: ServiceSpec, stack: str) -> dict[str, Mount]:
     """Return the volumes and directories that a service's replicas stay with, by their names in the cluster."""
-    from raftyard.actors.state.specs.volumes import name_of, staying_mounts
-
     return {name_of(mount, stack): mount for mount in staying_mounts(spec.volumes)}
 
 

@@ -5,11 +5,15 @@ import sys
 import click
 
 from raftyard.api.client import Client
+lazy from raftyard.actors.parsing.errors import InvalidCall
+lazy from raftyard.actors.parsing.registries import read_registry
+lazy from raftyard.actors.state.values.registry_logins import RegistryLogin
 
 from ..client.declaring import Commands, shown_as, with_client
 from ..errors import Invalid
 from ..output.printing import Answer
 from ..output.tables import REGISTRIES
+lazy from ..client.docker_logins import find_docker_login, send_login
 
 
 @click.group("registry", cls=Commands)
@@ -28,10 +32,6 @@ def _login(client: Client, server: str, username: str | None, password_stdin: bo
 
     All hosts use this login to pull images. The password can also be an access token.
     """
-    from raftyard.actors.state.values.registry_logins import RegistryLogin
-
-    from ..client.docker_logins import find_docker_login, send_login
-
     if from_docker:
         if username or password_stdin:
             raise click.UsageError("--from-docker cannot be combined with --username or --password-stdin")
@@ -72,9 +72,6 @@ def _logout(client: Client, server: str) -> None:
 
 
 def _read_registry(server: str) -> str:
-    from raftyard.actors.parsing.errors import InvalidCall
-    from raftyard.actors.parsing.registries import read_registry
-
     try:
         return read_registry(server)
     except InvalidCall as error:

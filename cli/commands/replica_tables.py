@@ -1,12 +1,12 @@
 """`raftyard ps` and `raftyard stats`: the replicas of all services, as users of Docker know them."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.errors import NotPermitted, UnknownStack
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import TaskList
 
 from ..client.declaring import name_of, shown_as, with_client
 from ..client.lookups import (
@@ -27,9 +27,6 @@ from ..output.screen import keep_showing
 from ..output.tables import USAGE
 from ..stacks.options import with_selection
 from ..stacks.selection import Selection
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import TaskList
 
 
 @click.command("ps")

@@ -4,22 +4,36 @@ import os
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
 from raftyard.server.user_engine import user_engine
+lazy from raftyard.actors.ingress.domains.haproxy import HAProxy
+lazy from raftyard.actors.ingress.domains.web_server import WebServerAway
+lazy from raftyard.actors.ingress.ports.proxy_interface import ProxyAway
+lazy from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
+lazy from raftyard.actors.runtimes.containers.client.api import EngineApi
+lazy from raftyard.actors.runtimes.containers.copies.fence import end_fences
+lazy from raftyard.actors.runtimes.containers.copies.leftovers import describe_left_pools
+lazy from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
+lazy from raftyard.actors.runtimes.leftovers import (
+    Leftover,
+    left_containers,
+    left_processes,
+    remove_containers,
+    remove_processes,
+    remove_unused,
+)
+lazy from raftyard.actors.storage.base import StorageBroken
+lazy from raftyard.actors.storage.folder import LOCK, DataFolder
+lazy from raftyard.server.installation_id import stored_id
 
 from ..client.declaring import Commands
 from ..errors import Failed
 from ..output.printing import echo_table
 from ..wrapping import echo_wrapped
-
-if TYPE_CHECKING:
-    from raftyard.actors.runtimes.containers.client.api import EngineApi
-    from raftyard.actors.runtimes.leftovers import Leftover
 
 RUNTIMES = ".runtimes"
 """The folder for replicas in a data directory."""
@@ -87,9 +101,6 @@ def _is_meant(replica: Leftover, installations: Sequence[str]) -> bool:
 
 
 def _found() -> tuple[Leftover, ...]:
-    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
-    from raftyard.actors.runtimes.leftovers import left_containers, left_processes
-
     try:
         api = _engine()
         containers = left_containers(api) if api else ()
@@ -115,9 +126,6 @@ def end_replicas(data: Path, *, keep_volumes: bool) -> None:
 
 
 def _end(found: Sequence[Leftover], *, keep_volumes: bool = False) -> None:
-    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
-    from raftyard.actors.runtimes.leftovers import remove_containers, remove_processes
-
     try:
         remove_processes([replica for replica in found if replica.kind == "process"])
         if (api := _engine()) and (containers := [replica for replica in found if replica.kind == "container"]):
@@ -129,10 +137,6 @@ def _end(found: Sequence[Leftover], *, keep_volumes: bool = False) -> None:
 def _end_unused(folders: Iterable[str], *, keep_volumes: bool) -> None:
     """Remove the connector and the networks that an installation may still have without any replicas, such as on a host
     that has left its cluster."""
-    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
-    from raftyard.actors.runtimes.leftovers import remove_unused
-    from raftyard.server.installation_id import stored_id
-
     for folder in folders:
         try:
             if (home := stored_id(Path(folder) / RUNTIMES)) and (api := _engine()):
@@ -143,9 +147,6 @@ def _end_unused(folders: Iterable[str], *, keep_volumes: bool) -> None:
 
 
 def _mention_pools(homes: Iterable[str]) -> None:
-    from raftyard.actors.runtimes.containers.copies.leftovers import describe_left_pools
-    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
-
     for home in dict.fromkeys(homes):
         with suppress(EngineAway, EngineRefused):
             if (api := _engine()) and (note := describe_left_pools(api, home)):
@@ -154,12 +155,6 @@ def _mention_pools(homes: Iterable[str]) -> None:
 
 def _end_proxies(folders: Iterable[str]) -> None:
     """Close the published ports and domains, which no longer have any replicas."""
-    from raftyard.actors.ingress.domains.haproxy import HAProxy
-    from raftyard.actors.ingress.domains.web_server import WebServerAway
-    from raftyard.actors.ingress.ports.proxy_interface import ProxyAway
-    from raftyard.actors.ingress.ports.proxy_process import ProxyProcess
-    from raftyard.actors.runtimes.containers.copies.fence import end_fences
-
     for folder in folders:
         end_fences(Path(folder) / RUNTIMES)
         with suppress(ProxyAway):
@@ -171,9 +166,6 @@ def _end_proxies(folders: Iterable[str]) -> None:
 @contextmanager
 def _nobody_serves(folders: Iterable[str]) -> Iterator[None]:
     """Lock the data directories, because a running server would start new replicas immediately."""
-    from raftyard.actors.storage.base import StorageBroken
-    from raftyard.actors.storage.folder import LOCK, DataFolder
-
     locked = []
     try:
         for data in folders:

@@ -12,26 +12,58 @@ from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from pathlib import Path
 from shlex import quote
-from typing import TYPE_CHECKING, Any, NoReturn
+from typing import Any, NoReturn
+lazy import textwrap
+lazy import threading
 
 import click
+lazy from msgspec.structs import replace
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.portable.parallel import count_workers, start_pool
 from raftyard.actors.storage.text_files import read_text
 from raftyard.escaping import unescaped
+lazy from raftyard.actors.errors import InvalidRequest, RaftyardError, Unavailable
+lazy from raftyard.actors.scenarios import (
+    Campaign,
+    Interrupted,
+    Outcome,
+    Scenario,
+    WrongScenario,
+    as_yaml,
+    describe_stories,
+    find_scenario,
+    json_schema,
+    play,
+    read_scenario_file,
+    run_campaign,
+    shrink,
+    stories,
+    told,
+)
+lazy from raftyard.actors.scenarios.campaign import QUIET
+lazy from raftyard.actors.scenarios.checkers.sometimes import UNMET_ADVICE, describe_count
+lazy from raftyard.actors.scenarios.existing_cluster import check_outside, list_risks
+lazy from raftyard.actors.scenarios.format import HOSTS_NEED_VIRTUAL_CLOCK, ClusterShape
+lazy from raftyard.actors.scenarios.reports import (
+    chrome_trace,
+    clusters_of,
+    junit_xml,
+    main_cluster,
+    of_cluster,
+    read_events,
+    shiviz_log,
+)
+lazy from raftyard.actors.scenarios.tracing import Sent
+lazy from raftyard.actors.system import Event
+lazy from raftyard.api.calling.http_client import Rejected
+lazy from raftyard.api.page.embedding import recorded_page
 
 from ..client.declaring import Commands
 from ..errors import Failed, Invalid
 from ..stacks.questions import require_consent
 from ..stop_signals import Stopped, signals_raise
-
-if TYPE_CHECKING:
-    from raftyard.actors.scenarios import Campaign, Interrupted, Outcome, Scenario
-    from raftyard.actors.scenarios.tracing import Sent
-    from raftyard.actors.system import Event
-
-    from ..client.remote_cluster import Api, RemoteDoor
+lazy from ..client.remote_cluster import Api, RemoteDoor, all_events
 
 _FAILED = 1
 _WRONG = 2
@@ -96,9 +128,6 @@ def _run(files: tuple[str, ...], **options: Any) -> None:
 
 
 def _play(files: tuple[str, ...], options: dict[str, Any], reports: dict[str, Path]) -> list[bool]:
-    from raftyard.actors.scenarios import Interrupted, play, told
-    from raftyard.actors.scenarios.campaign import QUIET
-
     outcomes = []
     door = _door(options)
     nodes = None if door is None else _asked(door.api.node_names)
@@ -120,8 +149,6 @@ def _play(files: tuple[str, ...], options: dict[str, Any], reports: dict[str, Pa
         click.echo(told(outcome, with_events=options["verbose"]))
         _write(outcome, reports)
     if options["junit"] is not None:
-        from raftyard.actors.scenarios.reports import junit_xml
-
         _save(options["junit"], junit_xml(outcomes))
     return [outcome.passed for outcome in outcomes]
 
@@ -129,9 +156,6 @@ def _play(files: tuple[str, ...], options: dict[str, Any], reports: dict[str, Pa
 def _confirm_drill(door: RemoteDoor, scenarios: list[Scenario], *, is_agreed: bool) -> None:
     """Ask before real services or nodes are changed. Users know the faults that they have written themselves, but not
     the faults of a built-in scenario."""
-    from raftyard.actors.scenarios import stories
-    from raftyard.actors.scenarios.existing_cluster import list_risks
-
     built_in = [str(file) for file in stories().values()]
     risks = [risk for read in scenarios for risk in list_risks(read, with_passing=read.file in built_in)]
     if risks and not is_agreed and _asked(door.api.has_real_replicas):
@@ -162,15 +186,12 @@ def _door(options: dict[str, Any]) -> RemoteDoor | None:
         return None
     if options["clock"] == "virtual":
         raise click.UsageError("an existing cluster always uses the live clock; omit --clock")
-    from ..client.remote_cluster import RemoteDoor
-
     api = _api(options["url"], options["token"])
     return RemoteDoor(api, _asked(api.find_host_nodes))
 
 
 def _api(url: str, token: str | None) -> Api:
     """Return a client for the server, after checking that it responds."""
-    from ..client.remote_cluster import Api
 
     def answering() -> Api:
         api = Api(url, token)
@@ -183,9 +204,6 @@ def _api(url: str, token: str | None) -> Api:
 def _asked[Answer](ask: Callable[[], Answer]) -> Answer:
     """Call `ask` and return the server's response. If the request fails, end the command with the reason and a matching
     exit code."""
-    from raftyard.actors.errors import InvalidRequest, RaftyardError, Unavailable
-    from raftyard.api.calling.http_client import Rejected
-
     try:
         return ask()
     except RaftyardError as error:
@@ -198,10 +216,6 @@ def _asked[Answer](ask: Callable[[], Answer]) -> Answer:
 
 
 def _campaign(scenario: Scenario, options: dict[str, Any]) -> bool:
-    from msgspec.structs import replace
-
-    from raftyard.actors.scenarios import run_campaign
-
     clock = options["clock"] or scenario.clock
     scenario = replace(scenario, clock=clock)
     text = read_text(Path(scenario.file))
@@ -230,8 +244,6 @@ def _campaign(scenario: Scenario, options: dict[str, Any]) -> bool:
 
 
 def _tell_campaign(how: str, scenario: Scenario, first: int, campaign: Campaign) -> None:
-    from raftyard.actors.scenarios.checkers.sometimes import UNMET_ADVICE, describe_count
-
     kind = "real" if scenario.clock == "live" else "virtual"
     click.echo(f"{how} {scenario.title}")
     click.echo(
@@ -251,9 +263,6 @@ def _tell_campaign(how: str, scenario: Scenario, first: int, campaign: Campaign)
 
 def _shrink(scenario: Scenario, seed: int, wanted: Path | None) -> None:
     """Write the reduced scenario to a file, and print how it fails."""
-    from raftyard.actors.scenarios import as_yaml, play, read_scenario_file, shrink, told
-    from raftyard.actors.scenarios.campaign import QUIET
-
     name = Path(scenario.file).name.removesuffix(".yaml").removesuffix(".scenario")
     path = wanted or Path(f"{name}-seed-{seed}.scenario.yaml")
     with QUIET:
@@ -293,8 +302,6 @@ class _Progress:
     time."""
 
     def __init__(self, seeds: int) -> None:
-        from raftyard.actors.scenarios import Campaign
-
         self._is_shown = sys.stderr.isatty()
         self.campaign = Campaign(seeds=seeds)
         """The state when it was last printed."""
@@ -314,9 +321,6 @@ class _Progress:
 
 
 def _write(outcome: Outcome, wanted: dict[str, Path]) -> None:
-    from raftyard.actors.scenarios import told
-    from raftyard.actors.scenarios.reports import chrome_trace, shiviz_log
-
     for name, path in wanted.items():
         match name:
             case "events":
@@ -331,9 +335,6 @@ def _write(outcome: Outcome, wanted: dict[str, Path]) -> None:
 
 
 def _page(events: Sequence[Event], messages: Sequence[Sent] = (), *, title: str, told: str = "") -> bytes:
-    from raftyard.actors.scenarios.reports import main_cluster
-    from raftyard.api.page.embedding import recorded_page
-
     arrows = [(sent.sent_ns, sent.received_ns, sent.source, sent.target, sent.kind) for sent in messages]
     return recorded_page(events, arrows, title=title, told=told, cluster=main_cluster(events)).encode()
 
@@ -354,9 +355,6 @@ def _timeline(log: Path, page: Path, cluster: str | None) -> None:
 
     LOG contains JSON lines, as written by `raftyard scenario record` or `run --events`.
     """
-    from raftyard.actors.scenarios import WrongScenario
-    from raftyard.actors.scenarios.reports import clusters_of, main_cluster, of_cluster, read_events
-
     try:
         events = read_events(log)
     except WrongScenario as error:
@@ -386,15 +384,9 @@ def _record(log: Path, url: str, token: str | None, for_s: float) -> None:
 
     To view it: `raftyard scenario timeline LOG PAGE`.
     """
-    from threading import Event, Timer
-
-    from raftyard.actors.errors import RaftyardError
-
-    from ..client.remote_cluster import all_events
-
     api = _api(url, token)
-    is_over = Event()
-    timer = Timer(for_s, is_over.set)
+    is_over = threading.Event()
+    timer = threading.Timer(for_s, is_over.set)
     timer.daemon = True
     timer.start()
     count = 0
@@ -431,8 +423,6 @@ def _check(files: tuple[str, ...]) -> None:
 @scenario.command("list")
 def _list() -> None:
     """List the built-in scenarios."""
-    from raftyard.actors.scenarios import describe_stories
-
     found = describe_stories()
     width = max(len(name) for name, _, _ in found)
     for name, title, _ in found:
@@ -444,8 +434,6 @@ def _list() -> None:
 @click.option("--file", "whole", is_flag=True, help="Print the complete file, as a starting point for your own.")
 def _show(name: str, whole: bool) -> None:
     """Describe a built-in scenario and what to look for."""
-    import textwrap
-
     story = _read_all((name,))[0]
     if whole:
         click.echo(Path(story.file).read_text(encoding="utf-8"), nl=False)
@@ -458,15 +446,11 @@ def _show(name: str, whole: bool) -> None:
 @scenario.command("schema")
 def _schema() -> None:
     """Print the JSON Schema of scenario files, for editors."""
-    from raftyard.actors.scenarios import json_schema
-
     click.echo(json.dumps(json_schema(), indent=2))
 
 
 def _tell_difference(door: RemoteDoor, read: Scenario, nodes: tuple[str, ...]) -> None:
     """Print how the existing cluster differs from the one that the scenario would start."""
-    from raftyard.actors.scenarios.format import ClusterShape
-
     wanted = read.cluster.count_nodes()
     different = []
     if wanted != len(nodes):
@@ -482,8 +466,6 @@ def _read_all(
 ) -> list[Scenario]:
     """Read all scenarios before the first one runs, or report the errors in all of them. `nodes` and `hosts` are those
     of an existing cluster."""
-    from raftyard.actors.scenarios.format import HOSTS_NEED_VIRTUAL_CLOCK
-
     found = [_read_or_tell(file, nodes, hosts) for file in files]
     scenarios = [read for read in found if read is not None]
     if len(scenarios) < len(found):
@@ -496,9 +478,6 @@ def _read_all(
 def _read_or_tell(file: str, nodes: tuple[str, ...] | None = None, hosts: tuple[str, ...] = ()) -> Scenario | None:
     """Read a file or a built-in scenario. If it has errors, even ones that only apply to an existing cluster, print
     them and return None."""
-    from raftyard.actors.scenarios import WrongScenario, find_scenario, read_scenario_file
-    from raftyard.actors.scenarios.existing_cluster import check_outside
-
     try:
         read = read_scenario_file(find_scenario(file), nodes, hosts)
         if nodes is not None:

@@ -6,6 +6,8 @@ from base64 import b64encode
 from hashlib import sha256
 
 import click
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
 
 from raftyard.api.calling.trust import proven_certificate
 from raftyard.api.client import Client
@@ -41,8 +43,5 @@ def server(client: Client, pin: bool) -> None:
 
 
 def _pin(certificate: bytes) -> str:
-    from cryptography import x509
-    from cryptography.hazmat.primitives.serialization import Encoding, PublicFormat
-
     key = x509.load_der_x509_certificate(certificate).public_key()
     return b64encode(sha256(key.public_bytes(Encoding.DER, PublicFormat.SubjectPublicKeyInfo)).digest()).decode()

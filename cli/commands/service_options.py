@@ -13,6 +13,8 @@ import click
 import msgspec
 
 from raftyard.api.client import Client
+lazy from raftyard.actors.parsing.domains import spelled_out
+lazy from raftyard.actors.projects.file import WrongFile, read_yaml
 
 from ..client.declaring import pairs
 from ..errors import Invalid
@@ -94,8 +96,6 @@ class ServiceChange(msgspec.Struct, frozen=True, kw_only=True):
 
 def _site(domain: str | dict[str, Any]) -> str:
     """Identify a site, such as `shop.example.com/api`, whatever port it routes to."""
-    from raftyard.actors.parsing.domains import spelled_out
-
     found: Any = spelled_out(domain)
     return f"{found['name']}{found.get('path', '')}"
 
@@ -236,8 +236,6 @@ def _port(text: str) -> dict[str, Any]:
 
 
 def _spec(file: Path) -> dict[str, Any]:
-    from raftyard.actors.projects.file import WrongFile, read_yaml
-
     try:
         found = read_yaml(file)
     except WrongFile as error:

@@ -4,7 +4,6 @@ import re
 import shlex
 from collections.abc import Iterator
 from functools import partial
-from typing import TYPE_CHECKING
 
 import click
 
@@ -31,9 +30,6 @@ from ..stacks.dangers import confirm_removal, confirm_service_change, echo_dange
 from ..stacks.rollbacks import RollbackOptions, roll_back_services
 from .service_options import ServiceChange, version_option, with_change, with_new_spec
 from .standbys import rebuild_standby, revert_upgrade, switchover, upgrade
-
-if TYPE_CHECKING:
-    pass
 
 _SCALED = re.compile(r"(?P<name>.+)=(?P<replicas>\d{1,9})", re.ASCII)
 _yes_option = click.option("-y", "--yes", "is_agreed", is_flag=True, help="Do not ask about dangerous changes.")

@@ -1,7 +1,7 @@
 """`raftyard stack`: deploy the services of Compose files together, and follow their progress."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -21,9 +21,6 @@ from ..stacks.dangers import confirm_removal, echo_dangers
 from ..stacks.deployment import deploy_stack
 from ..stacks.deployment_request import Deployment
 from ..stacks.options import with_sources
-
-if TYPE_CHECKING:
-    pass
 
 
 @click.group("stack", cls=Commands)

@@ -3,13 +3,15 @@
 import functools
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.problems.words import some
 from raftyard.api.client import Client
+lazy from raftyard.actors.problems.headline import health_of
+lazy from raftyard.actors.responses import HealthView, ProblemView, ServiceSummary
 
 from ..client.declaring import shown_as
 from ..output.health import EXIT_CODES, ask_status, describe_status, summary
@@ -18,11 +20,8 @@ from ..output.tables import SERVICES
 from ..stacks.old_copies import list_old_copies
 from ..stacks.options import with_selection
 from ..stacks.selection import Selection
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import HealthView, ProblemView, ServiceSummary
-
-    from ..output.health import Status
+lazy from ..output.status_report import Status
+lazy from ..stacks.host_firewall import describe_all_ports
 
 _LEVEL = "raftyard.level"
 
@@ -48,8 +47,6 @@ def _summarize_selected(health: HealthView, other_stacks: Mapping[str, Sequence[
         return
     elsewhere = f"`raftyard status` shows the problems of {some(troubled, 'other stack')}."
     if any(problem in own for problem in severe):
-        from raftyard.actors.problems.headline import health_of  # It loads all kinds of problems.
-
         yield from summary(health_of(own, None))
         yield elsewhere
     else:
@@ -120,7 +117,5 @@ def _check_firewall(client: Client, services: list[Any]) -> list[str]:
     inspect."""
     real = [service for service in services if service.get("runtime") != "simulated"]
     if specs := {service["name"]: service["spec"] for service in real if service["spec"].get("ports")}:
-        from ..stacks.host_firewall import describe_all_ports  # It loads the specs' classes.
-
         return describe_all_ports(client, specs)
     return []

@@ -2,13 +2,14 @@
 
 import sys
 from datetime import datetime
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import HealthView
 
 from ..client.declaring import with_client
 from ..output.event_sentences import sentences, timed
@@ -16,9 +17,6 @@ from ..output.health import ask_health, summary
 from ..output.printing import Answer, Table
 from ..output.screen import keep_showing
 from ..output.tables import NODES, SERVICES_WITH_USAGE, leader_of
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import HealthView
 
 EVENTS = 200
 MOST_NODES = 1_000

@@ -5,6 +5,7 @@ from typing import Any
 import click
 
 from .leading_options import pass_options_on
+lazy from .usage_errors import with_advice
 
 
 class ComposeHabits(click.Group):
@@ -19,6 +20,4 @@ class ComposeHabits(click.Group):
         try:
             return super().invoke(ctx)
         except click.UsageError as error:
-            from .usage_errors import with_advice
-
             raise with_advice(error, ctx) from None

@@ -16,6 +16,7 @@ from raftyard.api.client import Client
 from raftyard.api.security import is_loopback
 from raftyard.server.host_addresses import resolve_host
 from raftyard.server.settings import Settings, peer_host
+lazy from raftyard.actors.other_hosts.joining import Token
 
 from ..errors import Failed
 from .settings_file import cipher_of, write_settings
@@ -73,8 +74,6 @@ def _is_member(token: str, settings: Settings) -> bool:
     another cluster."""
     if not DATA.exists():
         return False
-    from raftyard.actors.other_hosts.joining import Token
-
     file = hosts_file.read(DATA, cipher_of(settings))
     if (file is None or not file.hosts.founder) and not DataFolder(DATA).clusters():
         return False  # Perhaps it has tried to join before.

@@ -11,6 +11,10 @@ from raftyard.actors.installed_paths import DATA
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.server.setting_values import SettingError
+lazy from raftyard.actors.runtimes.interface import EngineRefused
+lazy from raftyard.server.installation_id import stored_id
+lazy from raftyard.server.runtimes import FOLDER
+lazy from raftyard.server.user_engine import user_engine
 
 from ..client.installed_server import installed_client
 from ..errors import Failed
@@ -69,11 +73,6 @@ def _group_by_stack(services: list[tuple[str, str]]) -> Stacks:
 
 def _find_engine() -> LocalEngine | None:
     """Find the engine without the server, which may be broken. Raises Failed."""
-    from raftyard.actors.runtimes.interface import EngineRefused
-    from raftyard.server.installation_id import stored_id
-    from raftyard.server.runtimes import FOLDER
-    from raftyard.server.user_engine import user_engine
-
     try:
         engine, home = user_engine(), stored_id(DATA / FOLDER)
     except EngineRefused as error:

@@ -8,6 +8,8 @@ from contextlib import suppress
 from importlib.resources import files
 from pathlib import Path
 from string import Template
+lazy from grp import getgrnam  # Windows lacks it.
+lazy from pwd import getpwnam  # Windows lacks it.
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.installed_paths import CURRENT, HOME, PODMAN, SETTINGS, UNIT, USER
@@ -61,9 +63,6 @@ def check_machine(command: str) -> None:
 
 def create_user() -> None:
     """Create the server's user if it does not exist, and give it access to the container engine."""
-    from grp import getgrnam  # Imported here, because Windows also loads this module.
-    from pwd import getpwnam
-
     try:
         getpwnam(USER)
     except KeyError:

@@ -4,7 +4,6 @@ from collections.abc import Callable, Mapping
 from importlib.resources import files
 from pathlib import Path
 from tempfile import TemporaryDirectory
-from typing import TYPE_CHECKING
 
 import click
 
@@ -15,13 +14,11 @@ from raftyard.server.encryption_key import open_cipher
 from raftyard.server.errors import KeyUnusable
 from raftyard.server.setting_values import SettingError
 from raftyard.server.settings import Settings, load
+lazy from raftyard.actors.storage.encryption import Cipher
 
 from ..errors import Invalid
 from ..settings_text import variables_in, with_setting
 from .earlier_settings import with_values_kept
-
-if TYPE_CHECKING:
-    from raftyard.actors.storage.encryption import Cipher
 
 KEPT = HOME / SETTINGS.name
 """Where `raftyard uninstall` leaves the settings, next to the data."""

@@ -2,7 +2,6 @@
 
 from collections.abc import Sequence
 from shlex import quote
-from typing import TYPE_CHECKING
 
 import click
 
@@ -12,13 +11,11 @@ from raftyard.actors.problems.words import sentence, some
 from raftyard.api.calling.drains import read_drains
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import NodeDrain
 
 from ..errors import Failed
 from .rollout import LATE, Screen, Standing
 from .screen import interruptible
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import NodeDrain
 
 _STOPPED_BY_REBOOT = {
     "data": "{}, which stays with its data; to move it, add --move-volumes",

@@ -1,17 +1,14 @@
 """Describes the backups that are made before releases."""
 
 from collections.abc import Iterable, Sequence
-from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.problems.words import span
+lazy from raftyard.actors.responses import ReleaseBackupView
 
 from ..wrapping import echo_wrapped
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ReleaseBackupView
 
 
 def describe_progress(backup: ReleaseBackupView) -> str:

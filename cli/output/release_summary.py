@@ -1,12 +1,9 @@
 """The last lines of a deployment: what it has changed, or why it has failed, what runs now, and what to do."""
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING
 
 from raftyard.actors.problems.words import some
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ProblemView, RolloutView, ServiceSummary, StackDetail
+lazy from raftyard.actors.responses import ProblemView, RolloutView, ServiceSummary, StackDetail
 
 
 def describe_success(before: StackDetail | None, after: StackDetail, rollout: RolloutView) -> Iterator[str]:

@@ -1,10 +1,8 @@
 """Says how the replicas of a service are replaced."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ReplacementView
+lazy from raftyard.actors.responses import ReplacementView
 
 
 def describe_replacement(replacement: ReplacementView) -> Iterator[str]:

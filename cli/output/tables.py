@@ -1,13 +1,11 @@
 """The columns of the tables, shared by all commands."""
 
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from raftyard.actors.problems.words import format_size, span
+lazy from raftyard.actors.responses import NodeView, ServiceLoad, ServiceSummary, TaskView
 
 from .printing import Answer, Column, Table
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import NodeView, ServiceLoad, ServiceSummary, TaskView
 
 
 def _state(task: TaskView) -> str:

@@ -6,25 +6,32 @@ Exit codes: 1 if a limit is exceeded, or a service does not start. cli/errors.py
 import gc
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.units import duration_ns, s_from_ns
+lazy from raftyard.actors.errors import command_line
+lazy from raftyard.actors.projects.sources import Sources
+lazy from raftyard.actors.rehearsal.events import Event, list_events
+lazy from raftyard.actors.rehearsal.project import Project
+lazy from raftyard.actors.rehearsal.rehearsal import Rehearsal, Report
+lazy from raftyard.actors.scenarios.campaign import QUIET
+lazy from raftyard.actors.scenarios.shrinking import as_yaml
+lazy from raftyard.actors.scenarios.stage import StepFailed
 
 from ..client.declaring import as_json, pairs
 from ..errors import Failed, Invalid
 from ..output.printing import echo_json
 from ..stacks.options import with_project
-
-if TYPE_CHECKING:
-    from raftyard.actors.projects.sources import Sources
-    from raftyard.actors.rehearsal.events import Event
-    from raftyard.actors.rehearsal.project import Project
-    from raftyard.actors.rehearsal.rehearsal import Report
-
-    from .project import ProjectReader
+lazy from .advice_file import check_destination, save_advice
+lazy from .limits import list_violations
+lazy from .project import ProjectReader
+lazy from .remedies import write_credits
+lazy from .report_json import describe_report
+lazy from .report_text import write_conclusions, write_result
+lazy from .words import list_data_guesses
 
 HOSTS, MAX_HOSTS = 3, 50
 SEEDS = 1
@@ -83,14 +90,6 @@ def rehearse(sources: Sources, name: str, **options: Any) -> None:
     are deployed. The report says what is down for how long and which data is lost, and suggests Compose settings that
     reduce both. You need neither Docker nor a server.
     """
-    from .advice_file import check_destination, save_advice
-    from .limits import list_violations
-    from .project import ProjectReader
-    from .remedies import write_credits
-    from .report_json import describe_report
-    from .report_text import write_conclusions
-    from .words import list_data_guesses
-
     if options["hosts"] is not None and options["url"] is not None:
         raise click.UsageError("--url copies the hosts of a cluster; omit --hosts")
     if options["save_advice"] is not None:
@@ -117,12 +116,6 @@ def rehearse(sources: Sources, name: str, **options: Any) -> None:
 
 
 def _run_rehearsal(reader: ProjectReader, options: dict[str, Any]) -> Report:
-    from raftyard.actors.rehearsal.rehearsal import Rehearsal
-    from raftyard.actors.scenarios.campaign import QUIET
-    from raftyard.actors.scenarios.stage import StepFailed
-
-    from .report_text import write_result
-
     def show_table(report: Report) -> None:
         if not options["is_json"]:
             _replace_line("")
@@ -143,8 +136,6 @@ def _run_rehearsal(reader: ProjectReader, options: dict[str, Any]) -> Report:
 
 
 def _select_events(project: Project, wanted: tuple[str, ...]) -> list[Event]:
-    from raftyard.actors.rehearsal.events import list_events
-
     events = list_events(project)
     known = [*dict.fromkeys(word for event in events for word in (event.kind, event.name))]
     if unknown := [word for word in wanted if word not in known]:
@@ -162,9 +153,6 @@ def _replace_line(text: str) -> None:
 
 
 def _save_scenarios(report: Report, folder: Path) -> None:
-    from raftyard.actors.errors import command_line
-    from raftyard.actors.scenarios.shrinking import as_yaml
-
     files = {folder / f"{event}.scenario.yaml": scenario for event, scenario in report.scenarios.items()}
     try:
         folder.mkdir(parents=True, exist_ok=True)

@@ -3,9 +3,12 @@
 import gc
 import os
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
+lazy from msgspec.structs import replace
+
+lazy from raftyard.server.hosts import Found, Join
+lazy from raftyard.server.settings import load
 
 from ..errors import Invalid
 from ..server_options import (
@@ -16,9 +19,9 @@ from ..server_options import (
     with_settings,
     without_clock,
 )
-
-if TYPE_CHECKING:
-    from raftyard.server.hosts import Found, Join
+lazy from . import memory
+lazy from .node_processes import run_processes
+lazy from .serve import serve as run
 
 
 @click.command("serve")
@@ -51,8 +54,6 @@ def init(data: Path | None, ephemeral: bool, **given: str | None) -> None:
     later, use `raftyard serve`. Other hosts reach it at PEER_HOST [default: DEFAULT_HOST] and PEER_PORT
     [default: PORT - 1].
     """
-    from raftyard.server.hosts import Found
-
     _run(data, ephemeral, given, Found())
 
 
@@ -72,8 +73,6 @@ def join(address: str, token: str, data: Path | None, ephemeral: bool, **given: 
 
     The host needs an empty data directory, and starts with one node. To restart it later, use `raftyard serve`.
     """
-    from raftyard.server.hosts import Join
-
     _run(data, ephemeral, given, Join(address, token))
 
 
@@ -87,11 +86,6 @@ def _run(
 ) -> None:
     """Serve until somebody stops the program."""
     data, ephemeral = read_data_options(data, ephemeral)
-    # Imported here, so that --help and usage errors respond quickly.
-    from msgspec.structs import replace
-
-    from raftyard.server.settings import load
-
     settings = load(environ=_environment(given))
     if data is not None and ephemeral:
         raise Invalid("--data and --ephemeral cannot be combined; use only one of them")
@@ -103,12 +97,7 @@ def _run(
         click.echo(f"raftyard: {warning}", err=True)
     # What is loaded from here on is permanent, so the garbage collector runs less often.
     gc.set_threshold(10_000, 20, 50)
-    from . import memory
-
     memory.prepare()
-    from .node_processes import run_processes
-    from .serve import serve as run
-
     if processes:
         run_processes(settings, _environment(given))
     else:

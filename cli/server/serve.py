@@ -7,7 +7,7 @@ from collections.abc import Iterable
 from queue import Empty, SimpleQueue
 from shlex import quote
 from time import monotonic
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import msgspec
 
@@ -23,15 +23,13 @@ from raftyard.server.hosts import Found, Join
 from raftyard.server.runtimes import describe
 from raftyard.server.setting_values import ALL_ADDRESSES
 from raftyard.server.settings import Settings, page_mode
+lazy from raftyard.server.host_process import HostProcess
 
 from ..stop_signals import StopRequest
 from . import memory
 from .event_logger import logging_events
 from .installed_service import is_installed_service, is_python_gone
 from .output import TO_JOIN, print_line, prints_to_journal
-
-if TYPE_CHECKING:
-    from raftyard.server.host_process import HostProcess
 
 ELECTION_S = 5.0
 KNOWN_S = 5.0

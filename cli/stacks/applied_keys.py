@@ -4,12 +4,11 @@ That `up` replaces containers although their file may be the same. Delete this m
 """
 
 from collections.abc import Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
+
+lazy from raftyard.actors.responses import StackDetail
 
 from .notes import Notes
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackDetail
 
 _APPLIES_ALL_KEYS = "deployed by a release that applies all keys"
 _OPTIONS = (

@@ -8,10 +8,13 @@ from typing import Any
 import click
 
 from raftyard.api.client import Client
+lazy from raftyard.projects.service_choice import ServiceChoice
 
 from ..client.lookups import current_project, find_service
 from ..client.stated_project import stated_project, stated_sources
 from .starting import list_awaited_jobs, start_services, wait_until_running
+lazy from .deployment import UP_MONITOR_S, deploy_stack
+lazy from .deployment_request import Deployment
 
 
 def start_dependencies(client: Client, stack: str, spec: Mapping[str, Any], timeout_s: float) -> None:
@@ -29,12 +32,6 @@ def start_dependencies(client: Client, stack: str, spec: Mapping[str, Any], time
 
 
 def _deploy(client: Client, stack: str, names: list[str], timeout_s: float) -> None:
-    # Imported here, because the dependencies of most commands are deployed.
-    from raftyard.projects.service_choice import ServiceChoice
-
-    from .deployment import UP_MONITOR_S, deploy_stack
-    from .deployment_request import Deployment
-
     choice = ServiceChoice(tuple([name.removeprefix(f"{stack}_") for name in names]))
     deployment = Deployment(
         sources=stated_sources(),

@@ -4,7 +4,7 @@ finds the files that have changed since they were deployed."""
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.profiles import INACTIVE
@@ -16,12 +16,10 @@ from raftyard.actors.projects.sources import Sources, compose_files, project_fol
 from raftyard.actors.scheduling.preview.guesses import VALUES
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import find_local_engine
+lazy from raftyard.actors.responses import ServiceSummary, StackDetail
 
 from ..client.lookups import read_stack
 from .selection import describes_stack
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ServiceSummary, StackDetail
 
 
 def describe_copies(sources: Sources, stack: str, services: Collection[str]) -> str:

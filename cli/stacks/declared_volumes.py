@@ -7,6 +7,9 @@ from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.sources import Sources
 from raftyard.actors.state.specs.volumes import name_of
+lazy from raftyard.actors.parsing.compose.document import read_stack
+lazy from raftyard.actors.projects.loader import load
+lazy from raftyard.actors.projects.services import name_images
 
 from .selection import describes_stack
 
@@ -14,10 +17,6 @@ from .selection import describes_stack
 def list_declared_volumes(sources: Sources, stack: Mapping[str, Any]) -> set[str] | None:
     """List the project's own volumes that the files give to enabled services, which need not be deployed. Returns None
     if these are not the stack's files, or if they cannot be read."""
-    from raftyard.actors.parsing.compose.document import read_stack  # A plain `down` starts faster without these.
-    from raftyard.actors.projects.loader import load
-    from raftyard.actors.projects.services import name_images
-
     if not describes_stack(sources, stack):
         return None
     try:

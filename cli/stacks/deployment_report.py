@@ -3,7 +3,6 @@
 from collections.abc import Callable
 from functools import partial
 from shlex import quote
-from typing import TYPE_CHECKING
 
 import click
 
@@ -13,6 +12,7 @@ from raftyard.api.calling.polling import poll
 from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
 from raftyard.projects.local_engine import LocalEngine
+lazy from raftyard.actors.responses import RolloutView, ServiceSummary, StackDetail
 
 from ..client.lookups import find_stack, read_stack
 from ..output.deployment_notes import finish
@@ -29,9 +29,6 @@ from .host_firewall import HostFirewall
 from .missing_settings import describe_missing_settings
 from .network_notes import describe_differences, describe_trusted_ranges, read_stored_specs
 from .notes import Notes
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import RolloutView, ServiceSummary, StackDetail
 
 MAX_LOOKUP_S = 5.0
 """How long an unchanged `up` stays silent while hosts look for newer images."""

@@ -1,6 +1,6 @@
 """What the steps of `raftyard up` and `raftyard stack deploy` share: the user's options, and the server's facts."""
 
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 import msgspec
 
@@ -8,12 +8,10 @@ from raftyard.actors.projects.binds import Bind
 from raftyard.actors.projects.sources import Sources
 from raftyard.projects.overtaking import Baseline
 from raftyard.projects.service_choice import ALL_SERVICES, ServiceChoice
+lazy from raftyard.actors.responses import StackDetail
+lazy from raftyard.projects.local_engine import LocalEngine
 
 from .options import IMPORT_IMAGE
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackDetail
-    from raftyard.projects.local_engine import LocalEngine
 
 
 class Deployment(msgspec.Struct, frozen=True, kw_only=True):
@@ -51,8 +49,8 @@ class Deployment(msgspec.Struct, frozen=True, kw_only=True):
 class ServerFacts(NamedTuple):
     """What the server had when the command began."""
 
-    stack: StackDetail | None
+    stack: "StackDetail | None"  # noqa: UP037 - NamedTuple evaluates annotations, which would import these.
     """None if the stack is new, or was removed."""
     baseline: Baseline
-    engine: LocalEngine | None
+    engine: "LocalEngine | None"  # noqa: UP037
     """The server's container engine, if it is on this machine and the deployment needs it."""

@@ -5,7 +5,6 @@ import os
 from collections.abc import Collection, Iterator, Sequence
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 import click
 
@@ -16,12 +15,10 @@ from raftyard.actors.projects.sources import project_folder
 from raftyard.api.client import Client
 from raftyard.projects.edited_settings import MountState, inspect_mount, inspect_running_mounts, select_settings
 from raftyard.projects.local_engine import LocalEngine
+lazy from raftyard.actors.responses import StackDetail
 
 from .deployment_request import Deployment
 from .notes import Notes
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackDetail
 
 
 def echo_edited_settings(

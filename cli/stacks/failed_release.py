@@ -2,19 +2,16 @@
 
 import sys
 from contextlib import redirect_stdout, suppress
-from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import StackDetail
 
 from ..errors import Failed, failed_by
 from .deployment_request import Deployment
 from .rollbacks import RollbackOptions, roll_back_whole_stack
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackDetail
 
 
 def undo_failed_release(client: Client, deployment: Deployment, deployed: StackDetail) -> None:

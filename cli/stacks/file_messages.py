@@ -2,19 +2,16 @@
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
-from typing import TYPE_CHECKING
 
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.parsing.compose.extensions import is_wrong_extension
 from raftyard.actors.parsing.printable import printable
 from raftyard.actors.projects.lines import located
 from raftyard.actors.projects.sources import Sources
+lazy from raftyard.actors.responses import StackWarning
 
 from ..errors import failed_by
 from ..wrapping import echo_wrapped
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackWarning
 
 _MAX_SHOWN = 20
 

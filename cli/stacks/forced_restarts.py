@@ -2,18 +2,16 @@
 failed `post_start`."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import RolloutView, StackDetail
 
 from ..client.lookups import read_stack
 from .deployment_request import Deployment
 from .lifecycle import can_restart
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import RolloutView, StackDetail
 
 
 def force_restarts(

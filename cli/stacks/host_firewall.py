@@ -7,7 +7,6 @@ import os
 from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import cached_property
-from typing import TYPE_CHECKING
 from urllib.parse import urlsplit
 
 from raftyard.actors.problems.loopback import is_loopback
@@ -16,14 +15,12 @@ from raftyard.actors.problems.words import describe_addresses
 from raftyard.actors.state.specs.service import HostPort, ServiceSpec, has_docker_ports
 from raftyard.api.client import Client
 from raftyard.projects.server_facts import describe_host
+lazy from raftyard.actors.responses import ProblemView
 
 from ..client.answered_specs import decode_spec
 from ..errors import Failed
 from ..system_command import SEARCHED, run
 from .ufw_status import is_blocked_by_ufw
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ProblemView
 
 MAX_READ_S = 10.0
 Specs = Mapping[str, ServiceSpec]

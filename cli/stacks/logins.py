@@ -1,7 +1,6 @@
 """Offers the user's own registry logins to a cluster whose pulls were denied."""
 
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 import click
 
@@ -11,13 +10,11 @@ from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.actors.state.values.registry_logins import RegistryLogin, registry_of
 from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import StackDetail
 
 from ..client.docker_logins import find_docker_login, send_login
 from ..errors import Failed
 from ..wrapping import echo_wrapped
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackDetail
 
 
 def offer_logins(client: Client, deployed: StackDetail, *, may_ask: bool) -> bool:

@@ -3,6 +3,8 @@
 from collections.abc import Mapping
 from typing import Any
 
+lazy import yaml
+
 from raftyard.actors.parsing.printable import printable
 
 
@@ -18,7 +20,5 @@ def describe_missing_settings(missing: Mapping[str, Any]) -> str:
 
 
 def _write_inline(value: object) -> str:
-    import yaml  # Most deployments do not need it.
-
     text: str = yaml.safe_dump(value, default_flow_style=True, sort_keys=False, width=float("inf"))
     return text.strip().replace("$", "$$")

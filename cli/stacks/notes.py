@@ -5,17 +5,14 @@ another machine, or in CI.
 """
 
 from contextlib import suppress
-from typing import TYPE_CHECKING
 
 from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state.specs.bounds import MAX_NOTES
 from raftyard.api.client import Client
 from raftyard.projects.server_facts import digest_note
+lazy from raftyard.actors.responses import StackDetail
 
 from ..wrapping import echo_wrapped
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import StackDetail
 
 
 class Notes:

@@ -2,12 +2,15 @@
 
 import json
 from collections.abc import Callable, Iterator
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import click
 
 from raftyard.actors.problems.words import counted
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import PlanView
+lazy from raftyard.actors.responses.without_values import plan_without_values
+lazy from raftyard.actors.scheduling.preview.guesses import VALUES
 
 from ..client.node_names import with_node_names
 from ..output.deployment_notes import finish
@@ -18,9 +21,6 @@ from ..wrapping import echo_wrapped
 from .dangers import echo_dangers
 from .file_messages import echo_warnings, naming
 from .missing_settings import describe_missing_settings
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import PlanView
 
 WAITS = 1
 """The exit code if more replicas would wait than now."""
@@ -38,10 +38,6 @@ def echo_plan(
 ) -> None:
     """Print the plan for a request. `label` names its files, and `then` may print more about the plan. Raises Exit if
     more replicas would wait."""
-    # Imported here, because other commands start faster without the types of answers.
-    from raftyard.actors.responses.without_values import plan_without_values
-    from raftyard.actors.scheduling.preview.guesses import VALUES
-
     with naming(label):
         answer = client.ask("POST", "plan", body)
     # Plans are posted in pull requests, whichever token has made them.

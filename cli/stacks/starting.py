@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 import click
 
@@ -10,14 +10,12 @@ from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
 from raftyard.projects.ordering import add_dependencies
+lazy from raftyard.actors.responses import ServiceRollout, ServiceSummary
 
 from ..client.lookups import find_service
 from ..output.rollout import LATE, follow_services
 from ..output.screen import interruptible
 from .ordered_changes import change_in_order
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ServiceRollout, ServiceSummary
 
 Changed = Mapping[str, Any]
 """A service, as the server describes it after a change."""

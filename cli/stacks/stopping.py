@@ -3,20 +3,17 @@
 import time
 from collections.abc import Sequence
 from contextlib import AbstractContextManager, suppress
-from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.errors import NotFound, NotPermitted
 from raftyard.api.client import Client
 from raftyard.projects.ordering import find_dependents
+lazy from raftyard.actors.responses import ServiceSummary
 
 from ..errors import Failed
 from .ordered_changes import change_in_order
 from .selection import find_source
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ServiceSummary
 
 MAX_OVERTIME_S = 60.0
 """How long a replica may take to end beyond its grace period. It first finishes its requests."""

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from copy import deepcopy
 from datetime import datetime
 from functools import partial
-from typing import TYPE_CHECKING, Any
+from typing import Any
 from urllib.parse import quote
 
 from raftyard.actors.errors import RaftyardError
@@ -33,6 +33,7 @@ from raftyard.api.client import Client
 from raftyard.projects.docker_networks import leave_to_docker
 from raftyard.projects.local_engine import LocalEngine
 from raftyard.projects.server_facts import uses_docker_networks
+lazy from raftyard.actors.responses import PlanView, StackDetail
 
 from ..client.lookups import find_stack
 from ..errors import Failed
@@ -52,9 +53,6 @@ from .notes import Notes
 from .questions import require_consent
 from .removal import list_stack_containers, remove_services
 from .selection import list_with_commands
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import PlanView, StackDetail
 
 _MAX_NOTICE_S = 60.0
 _UNCHANGED = "the containers of Docker Compose were not touched"

@@ -10,6 +10,7 @@ from msgspec.structs import replace
 from raftyard.actors.messages.stack_bodies import StrPath
 from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.folder import FolderInUse
+lazy from raftyard.actors.scenarios.document import nearest
 
 from ..server.assembly import Advice
 from ..server.errors import CannotStart
@@ -24,8 +25,6 @@ def read_arguments(data: StrPath | None, arguments: Mapping[str, object]) -> Set
     """Check the arguments like the settings of `raftyard serve`. Raises TypeError, ValueError."""
     for name in arguments:
         if name not in _NAMES:
-            from raftyard.actors.scenarios.document import nearest
-
             raise TypeError(
                 f"Yard has no argument {name!r}{nearest(name, ('data', 'seed', 'shape', 'one_clock', *_NAMES))}"
             )

@@ -8,7 +8,7 @@ from collections.abc import Callable, Iterable, Mapping, Sequence
 from functools import partial, wraps
 from operator import methodcaller
 from types import MethodType
-from typing import TYPE_CHECKING, Any, Concatenate, cast
+from typing import Any, Concatenate, cast
 
 from raftyard.actors.faults.selection import words_of
 from raftyard.actors.faults.targets import list_affected
@@ -16,23 +16,22 @@ from raftyard.actors.rollouts.changes import ONCE, Change
 from raftyard.actors.units import s_from_ns
 from raftyard.api.calling.arguments import listed
 from raftyard.api.client import Changed, Client, Within
+lazy from raftyard.actors.responses import (
+    CallView,
+    Done,
+    NodeFacts,
+    ServiceDetail,
+    StackDetail,
+    TransferView,
+    VolumeUsed,
+)
+lazy from raftyard.actors.scenarios import Fault, Simulation
+lazy from raftyard.actors.scenarios.format import GROUPS
+lazy from raftyard.actors.scenarios.quantities import ns_of
+lazy from raftyard.actors.scenarios.views import View
 
 from ..server.notices import log_notice
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import (
-        CallView,
-        Done,
-        NodeFacts,
-        ServiceDetail,
-        StackDetail,
-        TransferView,
-        VolumeUsed,
-    )
-    from raftyard.actors.scenarios import Fault, Simulation
-    from raftyard.actors.scenarios.views import View
-
-    from .stages import LiveStage, VirtualStage
+lazy from .stages import LiveStage, VirtualStage, act_on_stage
 
 
 class _Staged[**Arguments, Result]:
@@ -48,8 +47,6 @@ class _Staged[**Arguments, Result]:
         self._select, self._needs_process = select, needs_process
 
     def __get__(self, yard: Verbs | None, owner: type | None = None) -> Callable[Arguments, Result]:
-        from raftyard.actors.scenarios import Simulation
-
         verb = self._select(Simulation)
 
         @wraps(verb)
@@ -83,8 +80,6 @@ class Verbs(Client, ABC):
         the replicas."""
 
     def _on_stage[Result](self, act: Callable[[Simulation], Result]) -> Result:
-        from .stages import act_on_stage
-
         return act_on_stage(self._open_stage(), act)
 
     # -- faults and conditions
@@ -135,8 +130,6 @@ class Verbs(Client, ABC):
         if isinstance(changed, Mapping | Sequence) and not isinstance(changed, str):
             super().wait(changed, within=within)
         else:
-            from raftyard.actors.scenarios.quantities import ns_of
-
             self._sleep(s_from_ns(ns_of(changed)))
 
     # -- services
@@ -179,8 +172,6 @@ class Verbs(Client, ABC):
     ) -> Fault:
         """Move the replicas of nodes elsewhere, and assign no new ones: for some time, until `activate`, or until the
         result is undone."""
-        from raftyard.actors.scenarios import Fault
-
         names = listed(nodes)
         if any(map(_is_group, names)):
             names = self._on_stage(partial(self._select_undrained, names))
@@ -280,6 +271,4 @@ class Verbs(Client, ABC):
 
 
 def _is_group(name: str | None) -> bool:
-    from raftyard.actors.scenarios.format import GROUPS
-
     return name in GROUPS

@@ -7,7 +7,8 @@ from contextlib import ExitStack, suppress
 from functools import partial
 from http.client import HTTPResponse
 from threading import Lock
-from typing import TYPE_CHECKING, Any, Literal, Self, Unpack, cast
+from typing import Any, Literal, Self, Unpack, cast
+lazy from wsgiref.types import WSGIApplication
 
 import msgspec
 
@@ -23,6 +24,9 @@ from raftyard.api.calling.exchange import HttpRequest
 from raftyard.api.calling.http_client import TIMEOUT_S, Answer
 from raftyard.api.calling.output import LogLine
 from raftyard.api.formats.addresses import in_url
+lazy from raftyard.actors.scenarios import Simulation
+lazy from raftyard.actors.scenarios.format import ClusterShape
+lazy from raftyard.cli.client.remote_cluster import Api, RemoteCluster, RemoteDoor
 
 from ..server.assembly import Advice, Assembly
 from ..server.errors import CannotStart
@@ -34,14 +38,8 @@ from ..server.tokens import find_token
 from .arguments import ADVICE, name_arguments, read_arguments
 from .verbs import Verbs
 from .wsgi import DirectResponse, MountedApp
-
-if TYPE_CHECKING:
-    from _typeshed.wsgi import WSGIApplication
-
-    from raftyard.actors.scenarios import Simulation
-
-    from .setting_types import YardSettings
-    from .stages import LiveStage, VirtualStage
+lazy from .setting_types import YardSettings
+lazy from .stages import LiveStage, TrackedChange, VirtualStage
 
 Runtime = Literal["simulated", "container", "process"]
 ELECTION_S = 5.0
@@ -95,10 +93,6 @@ class Yard(Verbs):
         checked = read_arguments(data, {"nodes": nodes, "runtime": runtime, "port": port, "clock": clock, **settings})
         self._prepare(seed)
         if checked.clock == "virtual":
-            from raftyard.actors.scenarios.format import ClusterShape
-
-            from .stages import VirtualStage
-
             sizes = {"nodes": checked.nodes, "capacity": checked.capacity}
             cluster = msgspec.convert(sizes | dict(shape or {}), ClusterShape)
             checked = msgspec.structs.replace(checked, nodes=cluster.nodes)
@@ -241,8 +235,6 @@ class Yard(Verbs):
         change = super()._begin_change(verb, within)
         if self._virtual is None:
             return change
-        from .stages import TrackedChange
-
         self._check_is_open()
         return TrackedChange(self._connection, verb, change.within_s, self._virtual)
 
@@ -315,10 +307,6 @@ class Yard(Verbs):
             return self._stage
 
     def _start_live_stage(self) -> LiveStage:
-        from raftyard.cli.client.remote_cluster import Api, RemoteCluster, RemoteDoor
-
-        from .stages import LiveStage
-
         if self._server is not None:
             assert isinstance(self._server.system, Live)
             return LiveStage(self._server.system, self._seed, lambda *_: None)

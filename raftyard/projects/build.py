@@ -18,6 +18,8 @@ from raftyard.actors.runtimes.containers.images.names import build_mark, normali
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 from raftyard.server.user_engine import user_engine
+lazy from raftyard.actors.runtimes.containers.client.api import EngineFailure
+lazy from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
 
 from .docker_build import build_with_docker, needs_docker_build, uses_classic_builder
 from .images.delivery import DeliveryOptions, ImageDelivery
@@ -146,9 +148,6 @@ def _build(sources: Sources, document: dict[str, Any], stack: str, services: tup
 def _describe_builder(sources: Sources) -> tuple[dict[str, str], str]:
     """Return the environment for builds with the user's engine, and that engine's platform. For Podman, BuildKit would
     be a container with its own image; Podman's builder needs neither."""
-    from raftyard.actors.runtimes.containers.client.api import EngineFailure
-    from raftyard.actors.runtimes.interface import EngineAway, EngineRefused
-
     try:
         engine = user_engine()
         with engine.client():

@@ -9,18 +9,16 @@ from collections.abc import Mapping
 from contextlib import suppress
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, NamedTuple, cast
+from typing import Any, NamedTuple, cast
 
 from raftyard.actors.errors import Conflict, NotFound, NotPermitted, command_line
 from raftyard.actors.parsing.compose.profiles import active_services
 from raftyard.actors.rollouts.changes import IDEMPOTENT
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import PlanView, ReleaseView, StackDetail
 
 from .git_commit import is_descendant
 from .server_facts import fetch_stack
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import PlanView, ReleaseView, StackDetail
 
 MAX_ATTEMPTS = 10
 

@@ -27,6 +27,8 @@ from raftyard.actors.projects.loader import Loaded
 from raftyard.actors.projects.services import name_images
 from raftyard.actors.projects.sources import Sources, compose_files, project_folder, variable_files
 from raftyard.api.client import Client
+lazy from raftyard.actors.parsing.compose.document import read_stack
+lazy from raftyard.actors.state.specs.credentials import HIDDEN
 
 from .server_facts import DeployedServices
 from .service_choice import ServiceChoice, load_chosen
@@ -178,8 +180,6 @@ def _mark_variables(
 
 def _read_texts(stack: str, document: dict[str, Any]) -> dict[Place, str] | None:
     """Return the texts in the specs of a document, or None if it is invalid."""
-    from raftyard.actors.parsing.compose.document import read_stack  # It takes time to load.
-
     name_images(document, stack)
     try:
         return dict(_flatten(msgspec.to_builtins(dict(read_stack(stack, document).services))))
@@ -205,8 +205,6 @@ def _flatten(value: Any, place: Place = ()) -> Iterator[tuple[Place, str]]:
 def _find_lost(pattern: str, before: str, after: str, *, is_changed: bool) -> list[int]:
     """Return the numbers of the markers in `pattern` that have a value in `before`, but not in `after`. If the old
     value is hidden, all that is known is whether it has changed."""
-    from raftyard.actors.state.specs.credentials import HIDDEN
-
     if before == HIDDEN:
         before = pattern if is_changed or not after else after
     return sorted(variables_with_values(pattern, before) - variables_with_values(pattern, after))

@@ -4,7 +4,6 @@ newest one first."""
 import os
 from contextlib import suppress
 from pathlib import Path
-from typing import TYPE_CHECKING
 
 from raftyard.actors.portable.files import sync_folder
 from raftyard.actors.portable.machine import user_id
@@ -12,12 +11,10 @@ from raftyard.actors.storage.base import StorageBroken
 from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.storage.text_files import read_text
+lazy from raftyard.actors.storage.encryption import Cipher, InvalidKey, new_key
 
 from .errors import KeyUnusable
 from .notices import Tell, log_notice
-
-if TYPE_CHECKING:
-    from raftyard.actors.storage.encryption import Cipher
 
 
 def open_cipher(key_file: Path | None, data: Path, tell: Tell = log_notice) -> Cipher | None:
@@ -46,8 +43,6 @@ def open_cipher(key_file: Path | None, data: Path, tell: Tell = log_notice) -> C
 
 def add_key(key_file: Path, tell: Tell = log_notice) -> None:
     """Create a new key in front of the others. Raises KeyUnusable."""
-    from raftyard.actors.storage.encryption import new_key
-
     fresh = key_file.with_name(f"{key_file.name}.{os.getpid()}")
     try:
         if key_file.exists():
@@ -71,8 +66,6 @@ def add_key(key_file: Path, tell: Tell = log_notice) -> None:
 
 
 def _read(key_file: Path) -> Cipher:
-    from raftyard.actors.storage.encryption import Cipher, InvalidKey
-
     try:
         return Cipher(read_text(key_file).split())
     except (OSError, UnicodeDecodeError) as error:

@@ -1,8 +1,9 @@
 """Decides whether this process is a host of a multi-host cluster: because its data says so, or because it is creating
 or joining one now."""
 
+from importlib import import_module
 from secrets import token_hex
-from typing import TYPE_CHECKING, NamedTuple
+from typing import NamedTuple
 
 from msgspec.structs import replace
 
@@ -16,16 +17,14 @@ from raftyard.actors.storage.folder import DataFolder
 from raftyard.actors.transport.interface import split
 from raftyard.api.formats.addresses import in_url
 from raftyard.build import build_version
+lazy from raftyard.actors.other_hosts.joining import Token, ask_to_join, new_key, public_key
 
 from .errors import CannotStart
 from .host_addresses import find_peer_host
 from .notices import Tell, log_notice
 from .setting_values import ALL_ADDRESSES
 from .settings import Settings, peer_port
-
-if TYPE_CHECKING:
-    from .host_process import HostProcess
-
+lazy from .host_process import HostProcess
 
 FOUND_S = 5.0
 """A host at a new address has to answer within this time."""
@@ -50,8 +49,6 @@ def _found_again(file: HostsFile, order: Join, own: HostRecord, data: DataFolder
     """Handle `raftyard join` on a host that is already a member. Usually the user has just repeated the original
     command, which changes nothing. But if all hosts have new addresses, another host's join command says where that
     host is now, and this host learns the other addresses from it."""
-    from raftyard.actors.other_hosts.joining import Token, ask_to_join
-
     token = Token.read(order.token)
     known = next((host for host in file.hosts.all if host.key.encode() == token.key), None)
     if known is None:
@@ -100,12 +97,8 @@ def open_host(
     if data is None:
         raise JoinFailed("a cluster on several hosts stores its data; omit --ephemeral")
     try:
-        from raftyard.actors.other_hosts.joining import new_key, public_key
-
-        from .host_process import HostProcess
-    except ModuleNotFoundError as error:
-        if error.name != "zmq":
-            raise
+        import_module("zmq")
+    except ModuleNotFoundError:
         raise JoinFailed(
             "clusters on several hosts need pyzmq; install it with pip install 'raftyard[hosts]'"
         ) from None

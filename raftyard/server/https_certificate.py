@@ -10,6 +10,11 @@ from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import hashes, serialization
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
+
 from raftyard.actors.portable.machine import interface_addresses
 from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.system.child_calls import call_without_loading
@@ -70,12 +75,6 @@ def _opened(file: Path, address: str, public: str | None) -> ServerCertificate:
 def _created(names: Collection[str], former: str) -> str:
     """Create a certificate, and return it with its key in PEM. The key is taken from the `former` text, if there is
     one."""
-    # Imported here, because it takes longer than the rest of the start, and is only needed once.
-    from cryptography import x509
-    from cryptography.hazmat.primitives import hashes, serialization
-    from cryptography.hazmat.primitives.asymmetric import ec
-    from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
-
     key = (
         serialization.load_pem_private_key(former.partition("\n")[2].encode(), None)
         if former

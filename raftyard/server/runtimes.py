@@ -22,7 +22,6 @@ from shlex import quote
 from shutil import rmtree
 from tempfile import mkdtemp
 from threading import Thread
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -45,15 +44,20 @@ from raftyard.actors.runtimes.output_store import OUTPUT, OutputLimits, OutputSt
 from raftyard.actors.storage.disk_space import Disk
 from raftyard.actors.storage.durable_files import make_folder
 from raftyard.actors.storage.folder import DataFolder
+lazy from raftyard.actors.dns.interface import DnsWorld
+lazy from raftyard.actors.dns.live import LiveDns
+lazy from raftyard.actors.runtimes.containers.client.address import EngineAddress, named_engine, usual_engine
+lazy from raftyard.actors.runtimes.containers.client.api import EngineFailure, Identity, refusing
+lazy from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+lazy from raftyard.actors.runtimes.leftovers import left_containers, remove_unused
+lazy from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
 
 from .installation_id import installation_id
 from .notices import Tell, log_notice
 from .setting_values import ALL_ADDRESSES
 from .settings import Settings, published_at
-
-if TYPE_CHECKING:
-    from raftyard.actors.dns.interface import DnsWorld
-    from raftyard.actors.runtimes.containers.runtime import DockerRuntime
+lazy from .host_networks import connect_engines
+lazy from .user_engine import user_engine
 
 FOLDER = ".runtimes"
 END_S = 20.0
@@ -77,8 +81,6 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
     def close(self) -> None:
         """End the threads of the runtimes."""
         if "container" in self.engines:
-            from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-
             for runtime in _all(self):
                 if isinstance(runtime, DockerRuntime):
                     runtime.close()
@@ -86,10 +88,6 @@ class Runtimes(msgspec.Struct, frozen=True, kw_only=True):
     def connect(self, system: Live, table: HostTable, settings: Settings) -> None:
         """Give services addresses, and let the networks of stacks span all hosts and engines."""
         if "container" in self.engines:
-            from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-
-            from .host_networks import connect_engines
-
             engines = [runtime.networks for runtime in _all(self) if isinstance(runtime, DockerRuntime)]
             connect_engines(engines, system, table, settings, self.folder / "network.key")
 
@@ -168,8 +166,6 @@ def _opened(settings: Settings, folder: Path, proxy: ProxyProcess) -> Runtimes:
         replica_ports = containers.published_ports
         engine_disks = containers.disk.look_without_asking
     if "process" in settings.runtime:
-        from raftyard.actors.runtimes.processes.runtime import ProcessRuntime
-
         at = published_at(settings)
         engines["process"] = ProcessRuntime(folder, home, "127.0.0.1" if at in ALL_ADDRESSES else at, output)
     return Runtimes(
@@ -217,8 +213,6 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
 
 
 def _open_dns(data: Path, address: str, http_port: int, public: str) -> DnsWorld:
-    from raftyard.actors.dns.live import LiveDns
-
     return LiveDns(data, address, http_port, public)
 
 
@@ -236,11 +230,6 @@ def _container_engines(
     settings: Settings, folder: Path, home: str, output: OutputStore
 ) -> tuple[DockerRuntime, dict[str, DockerRuntime]]:
     """Open the engine of this process, and the engines that individual nodes have. Raises EngineRefused."""
-    # Imported only when used, because the SDK takes 0.2 s and 20 MiB.
-    from raftyard.actors.runtimes.containers.client.address import EngineAddress, named_engine, usual_engine
-    from raftyard.actors.runtimes.containers.client.api import Identity
-    from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-
     policy = Policy(
         mounts=settings.allow_mounts,
         privileged=settings.allow_privileged,
@@ -349,14 +338,9 @@ def _end_for_good(runtimes: Runtimes) -> None:
 
 def _remove_networks(runtime: Runtime, runtimes: Runtimes) -> None:
     """Remove the networks and the connector, which would run forever. Raises EngineAway, EngineRefused."""
-    if runtime is not runtimes.engines.get("process"):
-        from raftyard.actors.runtimes.containers.client.api import refusing
-        from raftyard.actors.runtimes.containers.runtime import DockerRuntime
-        from raftyard.actors.runtimes.leftovers import remove_unused
-
-        if isinstance(runtime, DockerRuntime):
-            with refusing(runtime.networks.api):
-                remove_unused(runtime.networks.api, runtimes.home, keep_volumes=True)
+    if runtime is not runtimes.engines.get("process") and isinstance(runtime, DockerRuntime):
+        with refusing(runtime.networks.api):
+            remove_unused(runtime.networks.api, runtimes.home, keep_volumes=True)
 
 
 def _all(runtimes: Runtimes) -> list[Runtime]:
@@ -371,11 +355,6 @@ def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
     """List the installation IDs on the containers that were started from this folder, if their engine answers."""
     if "container" not in settings.runtime:
         return []
-    from raftyard.actors.runtimes.containers.client.api import EngineFailure
-    from raftyard.actors.runtimes.leftovers import left_containers
-
-    from .user_engine import user_engine
-
     try:
         return [leftover.home for leftover in left_containers(user_engine()) if Path(leftover.folder) == folder]
     except EngineAway, EngineRefused, EngineFailure:

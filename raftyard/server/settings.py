@@ -19,6 +19,7 @@ from typing import Literal
 import msgspec
 
 from raftyard.actors.errors import nearest_word
+lazy from raftyard.actors.parsing.domains import can_be_served
 
 from .setting_values import (
     ALL_ADDRESSES,
@@ -194,9 +195,6 @@ def _domain_names(text: str) -> tuple[str, ...]:
 
 
 def _one_domain(text: str) -> str:
-    # Imported here, because clients also read settings.
-    from raftyard.actors.parsing.domains import can_be_served
-
     name = text.lower()
     _, dot, ending = name.rpartition(".")
     if not can_be_served(name, "") or "*" in name or not dot or ending.isdigit():

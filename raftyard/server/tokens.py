@@ -10,8 +10,12 @@ from collections.abc import Iterator, Mapping
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
+lazy from secrets import token_urlsafe
 
 from raftyard.actors.storage.text_files import decoded
+lazy from raftyard.actors.storage.base import StorageDamaged
+lazy from raftyard.actors.storage.checked_file import broken
+lazy from raftyard.actors.storage.durable_files import make_folder, replace_file
 
 FILE = ".token"
 MIN_SAFE_LENGTH = 16
@@ -29,12 +33,6 @@ class TokenNotStored(Exception):
 def stored_token(data: Path | None, port: int) -> tuple[str, Path]:
     """Return the token, and the file that contains it while the server runs. With a data directory, the token is the
     same after a restart. Raises TokenNotStored, StorageBroken."""
-    # Imported here, because every command of the client loads this module.
-    from secrets import token_urlsafe
-
-    from raftyard.actors.storage.base import StorageDamaged
-    from raftyard.actors.storage.checked_file import broken
-
     if data is None:
         return token_urlsafe(32), _by_port(os.environ, port)
     file = data / FILE
@@ -105,8 +103,6 @@ def _read(file: Path) -> str:
 
 
 def _written(file: Path, token: str) -> str:
-    from raftyard.actors.storage.durable_files import make_folder, replace_file  # See `stored_token`.
-
     try:
         make_folder(file.parent, 0o700)
         replace_file(file, f"{token}\n".encode("ascii"))

@@ -1,19 +1,15 @@
 """The container engine of the user's `docker` command, for commands that do not need a server."""
 
 import os
-from typing import TYPE_CHECKING
+
+lazy from raftyard.actors.runtimes.containers.client.address import usual_engine
+lazy from raftyard.actors.runtimes.containers.client.api import EngineApi
 
 from .settings import yes_or_no
-
-if TYPE_CHECKING:
-    from raftyard.actors.runtimes.containers.client.api import EngineApi
 
 
 def user_engine() -> EngineApi:
     """Connect to the engine that the user's `docker` command uses. Raises EngineRefused."""
-    from raftyard.actors.runtimes.containers.client.address import usual_engine
-    from raftyard.actors.runtimes.containers.client.api import EngineApi
-
     insecure = yes_or_no(os.environ.get("ALLOW_INSECURE_ENGINES") or "0")
     found = usual_engine(os.environ, allow_insecure=insecure)
     return EngineApi(found.url, found.certs)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 from falcon.testing import TestClient
+lazy from prometheus_client.parser import text_string_to_metric_families
 
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
 from raftyard.actors.programs.proxy.traffic import Traffic
@@ -16,6 +17,7 @@ from raftyard.actors.system import Virtual
 from raftyard.api.app import create_app
 from raftyard.api.interface import HostMetrics
 from raftyard.server.rest_to_actors import ActorClusters
+lazy from raftyard.api.resources.metrics import text_of
 
 ROOT = Path(__file__).parents[2]
 WITHIN = ("0.005", "0.025", "0.1", "10.0", "+Inf")
@@ -43,8 +45,6 @@ class Server:
 
 def read(text: str) -> dict[str, float]:
     """`{"nodes cluster=0 state=ready": 5}`"""
-    from prometheus_client.parser import text_string_to_metric_families
-
     samples = [one for family in text_string_to_metric_families(text) for one in family.samples]
     return {_named(one.name, one.labels): one.value for one in samples}
 
@@ -179,8 +179,6 @@ def test_the_dashboard_for_grafana_asks_for_metrics_and_variables_that_exist(ser
 
 
 def test_ports_show_their_connections_and_how_long_responses_took() -> None:
-    from raftyard.api.resources.metrics import text_of
-
     traffic = Traffic()
     traffic.connections, traffic.received = 2, 90
     for status, took_s in (("200 OK", 0.1), ("204 No Content", 0.003), ("503 Service Unavailable", 20.0)):
@@ -201,8 +199,6 @@ def test_ports_show_their_connections_and_how_long_responses_took() -> None:
 
 
 def test_a_port_on_two_addresses_has_each_series_once_with_the_clients_of_both() -> None:
-    from raftyard.api.resources.metrics import text_of
-
     ports = []
     for connections, took_s in ((2, 0.003), (5, 0.1)):
         traffic = Traffic()

@@ -12,6 +12,7 @@ from benchmarks import _engines, _pysyncobj, durable, failover, growth, page, re
 from benchmarks._loads import Counter, load_from_actor
 from benchmarks._processes import Processes
 from raftyard.actors import LinkPolicy, Replicated, ReplicatedClient, Virtual
+lazy from benchmarks import metrics
 
 pytestmark = pytest.mark.release("long-tests")
 
@@ -140,8 +141,6 @@ def test_each_size_of_a_growing_cluster_has_its_figures(monkeypatch: pytest.Monk
 
 
 def test_metrics_are_measured_once_all_replicas_run() -> None:
-    from benchmarks import metrics
-
     report = metrics.run({"runs": "1", "services": "3"})
     assert report["bytes"] > 1_000
     assert report["scrape_cpu_ms"]["max"] > 0

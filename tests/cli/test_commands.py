@@ -86,7 +86,7 @@ def _settings_of(monkeypatch: pytest.MonkeyPatch, folder: Path, *words: str) -> 
     started: list[Settings] = []
     monkeypatch.chdir(folder)
     monkeypatch.delenv("DATA_DIR", raising=False)
-    monkeypatch.setattr("raftyard.cli.server.serve.serve", lambda settings, order: started.append(settings))
+    monkeypatch.setattr("raftyard.cli.server.commands.run", lambda settings, order: started.append(settings))
     shown = run(*words)
     assert shown.exit_code == 0, shown.output
     return started[0]

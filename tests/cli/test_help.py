@@ -10,7 +10,6 @@ from click.testing import CliRunner
 from raftyard import command as installed_command
 from raftyard.cli import main, without_command
 from raftyard.cli.command_table import MODULES, UNLISTED
-from raftyard.cli.server import serve
 
 
 def run(*words):
@@ -97,7 +96,7 @@ def test_without_a_command_people_get_help_where_a_server_would_surprise_them(
     (tmp_path / file).touch()
     monkeypatch.chdir(tmp_path / "project/app")
     monkeypatch.setattr(without_command, "UNIT", tmp_path / "raftyard.service")
-    monkeypatch.setattr(serve, "serve", lambda *arguments: started.append(arguments))
+    monkeypatch.setattr("raftyard.cli.server.commands.run", lambda *arguments: started.append(arguments))
     monkeypatch.setattr("gc.set_threshold", lambda *_: None)
     monkeypatch.setattr(sys, "argv", ["raftyard", *words])
     for name in ("stdin", "stdout"):

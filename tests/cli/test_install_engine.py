@@ -2,6 +2,7 @@
 
 from http.server import BaseHTTPRequestHandler
 from threading import Thread
+lazy from socketserver import UnixStreamServer  # Windows lacks it.
 
 import pytest
 
@@ -15,8 +16,6 @@ pytestmark = pytest.mark.slow
 
 @pytest.mark.parametrize(("header", "is_docker"), [("Api-Version", True), ("Libpod-API-Version", False)])
 def test_the_socket_says_whether_it_is_dockers(tmp_path, monkeypatch, header, is_docker):
-    from socketserver import UnixStreamServer  # Windows has none.
-
     class Ping(BaseHTTPRequestHandler):
         def do_GET(self):
             self.send_response_only(200)

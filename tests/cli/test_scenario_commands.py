@@ -91,7 +91,7 @@ def test_files_with_dots_in_their_names_are_shrunk_to_a_file_each(tmp_path, monk
     for name in ("net.one.scenario.yaml", "net.two.scenario.yaml", "plain.yaml"):
         (tmp_path / name).write_text(FAILS)
     failed = Campaign(seeds=1, done=1, failures=[(0, "step 1", "two did not lead")])
-    monkeypatch.setattr("raftyard.actors.scenarios.run_campaign", lambda *_, **__: failed)
+    monkeypatch.setattr("raftyard.cli.commands.scenarios.run_campaign", lambda *_, **__: failed)
     run("run", *tmp_path.iterdir(), "--seeds", 1, "--jobs", 1)
     assert {file.name for file in tmp_path.glob("*-seed-*")} == {
         "net.one-seed-0.scenario.yaml",
@@ -106,7 +106,7 @@ def test_a_failure_that_cannot_be_reproduced_is_reported_and_written_unchanged(
 ):
     # As on the live clock: what failed in the campaign passes when it is played again.
     failed = Campaign(seeds=1, done=1, failures=[(3, "step 1", "nobody led")])
-    monkeypatch.setattr("raftyard.actors.scenarios.run_campaign", lambda *_, **__: failed)
+    monkeypatch.setattr("raftyard.cli.commands.scenarios.run_campaign", lambda *_, **__: failed)
     small = tmp_path / "small.yaml"
     shown = run("run", files["passes"], "--seed", 3, "--seeds", 1, "--jobs", 1, "--shrunk", small)
     assert shown.exit_code == 1 and "violated step 1: nobody led" in shown.output

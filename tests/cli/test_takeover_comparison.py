@@ -1,7 +1,6 @@
 """Before a takeover, Compose's containers are compared with the files, and `~` means what it has meant for them."""
 
 import os
-import pwd
 from contextlib import nullcontext
 from pathlib import Path
 from types import SimpleNamespace
@@ -136,7 +135,7 @@ def test_under_sudo_home_is_the_users_unless_the_stack_has_another(monkeypatch, 
     monkeypatch.setenv("SUDO_USER", "ann")
     monkeypatch.delenv("DOCKER_CONFIG", raising=False)
     monkeypatch.setattr(home, "user_id", lambda: 0)
-    monkeypatch.setattr(pwd, "getpwnam", lambda name: SimpleNamespace(pw_dir=f"/home/{name}"))
+    monkeypatch.setattr(home, "getpwnam", lambda name: SimpleNamespace(pw_dir=f"/home/{name}"))
     write(volumes=f"['{written}:/data']")
     spec = {"volumes": [{"type": "bind", "source": deployed, "target": "/data"}] if deployed else []}
     services, notes = {"db": {"spec": spec}}, []

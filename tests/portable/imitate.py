@@ -10,6 +10,7 @@ import signal
 import socket
 import sys
 import tempfile
+from importlib import import_module
 
 LINUX_ONLY = {
     os: """splice pipe2 memfd_create pidfd_open eventfd sched_getaffinity fdatasync posix_fallocate posix_fadvise
@@ -41,14 +42,8 @@ def hide_proc(event, arguments):
 def imitate(system):
     if system == "windows":
         # The standard library takes these from Windows' own modules.
-        import asyncio  # noqa: F401
-        import concurrent.futures.thread  # noqa: F401
-        import uuid  # noqa: F401
-
-        import click  # noqa: F401
-        import numpy  # noqa: F401
-        import waitress  # noqa: F401
-
+        for name in ("asyncio", "concurrent.futures.thread", "uuid", "click", "numpy", "waitress"):
+            import_module(name)
         hide_names(UNIX_ONLY)
         sys.modules.update(dict.fromkeys(UNIX_MODULES))
     hide_names(LINUX_ONLY)

@@ -2,6 +2,8 @@
 
 import ast
 import importlib
+import inspect
+import pydoc
 import subprocess
 import sys
 from pathlib import Path
@@ -22,7 +24,7 @@ def public_names(module: ModuleType) -> set[str]:
     names: set[str] = set()
     for node in (inner for top in tree.body for inner in (top.body if isinstance(top, ast.If) else [top])):
         match node:
-            case ast.ImportFrom(level=level, names=aliases) if level:
+            case ast.ImportFrom(source, aliases, level) if level or source.startswith(f"{module.__name__}."):
                 names |= {alias.asname or alias.name for alias in aliases}
             case ast.ClassDef(name=name) | ast.FunctionDef(name=name) | ast.AnnAssign(target=ast.Name(id=name)):
                 names.add(name)
@@ -38,6 +40,17 @@ def test_all_is_exactly_the_public_names(name: str) -> None:
     assert len(names) == len(set(names)), "a name is listed twice"
     assert set(names) == public_names(module)
     assert all(getattr(module, listed_name) is not None for listed_name in names)
+
+
+@pytest.mark.parametrize("name", list_package_names())
+def test_public_names_have_signatures_and_help(name: str) -> None:
+    module = importlib.import_module(name)
+    for listed_name in getattr(module, "__all__", ()):
+        public = getattr(module, listed_name)
+        assert isinstance(public, str) or pydoc.render_doc(public)
+        methods = inspect.getmembers(public, inspect.isfunction) if inspect.isclass(public) else []
+        for function in filter(inspect.isfunction, [public, *dict(methods).values()]):
+            assert str(inspect.signature(function)).startswith("(")
 
 
 def loaded_by(statement: str, heavy: tuple[str, ...] = HEAVY) -> set[str]:

@@ -14,6 +14,7 @@ from ...system import Promise
 from ...system.wall import time_in
 from ...units import NS_PER_MS, NS_PER_S
 from ..base.part import Part, PartContext, handles
+lazy from ...ingress.domains.supplied import WrongCertificate, read_own
 
 AGAIN_S = 1.0
 
@@ -95,9 +96,6 @@ class Certificates(Part):
     @handles(AddCertificate)
     def add(self, request: AddCertificate) -> Promise[CertificateView]:
         """Store a certificate that the user supplies. It replaces an earlier certificate for the same domain."""
-        # Only imported when needed, because it takes 16 MiB.
-        from ...ingress.domains.supplied import WrongCertificate, read_own
-
         try:
             made = read_own(request.certificate, request.key, self._door.context.wall_ns() / NS_PER_S)
         except WrongCertificate as error:

@@ -17,6 +17,7 @@ from .attempts import Attempts
 from .certbot_run import CertbotRun, NotObtained, has_used_another
 from .haproxy import FOLDER
 from .issuer import LocalIssuer, Obtained, due
+lazy from .authority import record_of
 
 _SPREAD_S = 2.0
 """How long it may take until the web servers of all hosts forward the proof, after the first of them has started."""
@@ -136,8 +137,6 @@ class Certbot:
         if run is None or not (run.has_ended() or now_s - self._started_s > _LONGEST_RUN_S):
             return None
         self._running = None
-        from .authority import record_of
-
         try:
             record = record_of(self._mark + run.result(), "acme")
         except NotObtained as error:

@@ -19,6 +19,7 @@ from urllib.parse import urlsplit
 from ...causes.stored import without_advice_mark
 from ...storage.text_files import read_pem
 from .certbot_log import Refusal, read_refusal
+lazy from .supplied import WrongCertificate, servable
 
 _SETTINGS = """\
 server = {authority}
@@ -112,9 +113,6 @@ class CertbotRun:
     def result(self) -> str:
         """End the process, and return the certificate with its chain and key. No copy remains on disk. Raises
         NotObtained."""
-        # Only imported when needed, because it takes 16 MiB.
-        from .supplied import WrongCertificate, servable
-
         live = self._folder / "config" / "live" / self.domain
         try:
             if not self.has_ended():

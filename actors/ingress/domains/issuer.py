@@ -5,6 +5,7 @@ from typing import NamedTuple, Protocol
 
 from ...state.values.certificates import CertificateRecord, Source, best_for
 from ...system.child_calls import call_without_loading
+lazy from .authority import issue, new_authority, record_of
 
 
 class Obtained(NamedTuple):
@@ -58,8 +59,6 @@ class LocalIssuer:
 
 def _issued(authority: str, missing: dict[str, str], now_s: float) -> Obtained:
     """Issue certificates for these domains. If there is no authority yet, only create the authority."""
-    from .authority import issue, new_authority, record_of  # See `call_without_loading`.
-
     if not authority:
         return Obtained(((record_of(new_authority(now_s), "authority"), ""),))
     made = [record_of(issue(authority, domain, now_s), "local") for domain in missing]

@@ -2,16 +2,15 @@
 
 from datetime import UTC, datetime
 
+lazy from cryptography import x509
+lazy from cryptography.hazmat.primitives import hashes
+lazy from cryptography.hazmat.primitives.asymmetric import ec
+lazy from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
+
 
 def new_certificate() -> tuple[str, str]:
     """Create a self-signed certificate and its private key, in PEM. It never expires, because hosts may disagree about
     the time, and it only exists in the memory of a server and its proxy."""
-    # Imported on first use, because a single machine does not need it.
-    from cryptography import x509
-    from cryptography.hazmat.primitives import hashes
-    from cryptography.hazmat.primitives.asymmetric import ec
-    from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat
-
     key = ec.generate_private_key(ec.SECP256R1())
     name = x509.Name([x509.NameAttribute(x509.NameOID.COMMON_NAME, "Raftyard proxy")])
     certificate = x509.CertificateBuilder(

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import quote
+lazy import fcntl  # Windows lacks it.
 
 from ...programs import request_log
 from ...runtimes.process_table import find_scripts
@@ -65,8 +66,6 @@ class LogWriter:
         """Provide the pipe for HAProxy's standard output. If it cannot be created, provide None, because domains matter
         more than their log. The pipe is also opened for reading, so that lines are buffered while the log process is
         not running."""
-        import fcntl  # Not on Windows.
-
         path = self._folder.path / _PIPE
         try:
             self._folder.create()
@@ -113,8 +112,6 @@ class LogWriter:
 
     def _is_locked(self) -> bool:
         """Check whether a log process from an earlier start of this program still holds the lock."""
-        import fcntl
-
         with (self._folder.path / request_log.LOCK).open("ab") as lock:
             try:
                 fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)

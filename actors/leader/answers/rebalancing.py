@@ -1,6 +1,6 @@
 """The answers about rebalances, ready for JSON."""
 
-from typing import TYPE_CHECKING, Any, cast
+from typing import Any, cast
 
 import msgspec
 
@@ -11,9 +11,7 @@ from ...state.tables.rebalance import Rebalance
 from ...state.values.commands import RebalanceMove
 from ...state.views import Address
 from .kinds import QuestionKind, Source
-
-if TYPE_CHECKING:
-    from ...scheduling.rebalancing.cluster_plan import EvenPlan
+lazy from ...scheduling.rebalancing.cluster_plan import EvenPlan
 
 
 def even_plan_view(plan: EvenPlan, state: ClusterState, address: Address) -> dict[str, Any]:

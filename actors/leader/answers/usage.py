@@ -1,14 +1,12 @@
 """The parts of an answer about a service that describe its usage, and decisions based on usage or time."""
 
-from typing import TYPE_CHECKING, cast
+from typing import cast
 
 from ...responses import AutoscaleView, CronView, ServiceDetail
 from ...state.machine import ClusterState
 from ...state.values.records import CronStatus, ServiceRecord
 from ..services.cron_schedules import WrongSchedule, shown
-
-if TYPE_CHECKING:
-    from ..loop import ControlLoop
+lazy from ..loop import ControlLoop
 
 
 def add_usage_and_schedule(

@@ -1,15 +1,13 @@
 """The network settings of a Compose service: ports, networks, links, and names of hosts."""
 
 from collections.abc import Callable, Iterator, Mapping
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ..errors import InvalidCall
 from .mounts import Shared
 from .notes import Draft, Notes
 from .values import is_off, items, kind_of, mac_address, pairs, plain, port_range, signed, sorted_pairs, text, texts
-
-if TYPE_CHECKING:
-    from .networking import NetworkingReader
+lazy from .networking import NetworkingReader
 
 KEYS = ("ports", "networks", "network_mode", "container_name", "extra_hosts", "dns")
 _PORT = ("target", "published", "protocol", "mode", "host_ip")

@@ -11,6 +11,7 @@ from ...state.specs.service import ServiceSpec
 from ..errors import InvalidCall, unknown
 from .extensions import explain_extension
 from .values import BOOLEANS, kind_of
+lazy from ..specs import read_spec
 
 _FLAGS = ("disable", "enable_ipv4", "enable_ipv6", "external", "internal", "read_only", "required")
 """The boolean keys. A variable gives them a string, and "false" must not count as set."""
@@ -109,8 +110,6 @@ class Draft:
 
     def spec(self) -> ServiceSpec:
         """Return the complete spec. Raises InvalidCall with the path in the document."""
-        from ..specs import read_spec  # `raftyard up` starts faster if it only reads ports.
-
         try:
             return read_spec(self.fields, name=self.name)
         except InvalidCall as error:

@@ -2,7 +2,7 @@
 
 import re
 from collections.abc import Mapping, Sequence
-from typing import TYPE_CHECKING, Any, NamedTuple
+from typing import Any, NamedTuple
 
 from ..errors import InvalidCall, refuse_unknown, within
 from ..expansion import SizeLimit
@@ -11,9 +11,8 @@ from .merging import merge_files
 from .profiles import INACTIVE, NONE_ENABLED, apply_profiles
 from .values import kind_of, pairs, texts
 from .variables import Replacer, WrongVariable, find_defaults
-
-if TYPE_CHECKING:
-    from ..yaml_document import Document
+lazy from ..yaml_document import Document, InvalidYaml, find_place
+lazy from ..yaml_limits import YamlLimits
 
 LOCAL = "deploy the file with: raftyard stack deploy"
 MAX_CHARACTERS = 1 << 16
@@ -107,8 +106,6 @@ class SentFiles:
         key."""
         if len(self._files) == 1:
             return self._in_file(0, error)
-        from ..yaml_document import find_place
-
         values = [self._yaml[n].value if n in self._yaml else file for n, file in enumerate(self._files)]
         number, path = find_place(values, error.path)
         return self._in_file(number, error, self._yaml[number].place(path, key=True)[0] if number in self._yaml else 0)
@@ -117,10 +114,6 @@ class SentFiles:
         written = {number: file for number, file in enumerate(self._files) if isinstance(file, str)}
         if not written:
             return {}
-        # Imported here, because the command line sends JSON, and so most servers never need YAML.
-        from ..yaml_document import Document, InvalidYaml
-        from ..yaml_limits import YamlLimits
-
         parsed = {}
         limits = YamlLimits()
         for number, text in written.items():

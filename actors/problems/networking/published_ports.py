@@ -1,13 +1,9 @@
 """Shows the published ports of a service, each with its real address and its publisher."""
 
-from typing import TYPE_CHECKING
-
 from ...state.specs.domains import list_own_ports
 from ...state.specs.network_limits import find_binding, is_isolated
 from ...state.specs.service import ServiceSpec, wanted_runtime
-
-if TYPE_CHECKING:
-    from ...responses import PublishedPortView
+lazy from ...responses import PublishedPortView
 
 ALL_ADDRESSES = ("", "0.0.0.0", "::")
 

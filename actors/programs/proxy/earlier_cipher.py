@@ -6,6 +6,8 @@ The data is combined by XOR with the output of SHAKE128, and keyed BLAKE2b authe
 """
 
 import os
+lazy from hashlib import blake2b, shake_128
+lazy from hmac import compare_digest
 
 _NONCE, _TAG = 16, 16
 
@@ -14,10 +16,6 @@ class EarlierCipher:
     """The earlier cipher, with the same methods as `SivCipher`."""
 
     def __init__(self, key: str) -> None:
-        # Imported on first use, because they load OpenSSL, and most proxies forward nothing.
-        from hashlib import blake2b, shake_128
-        from hmac import compare_digest
-
         keys = blake2b(key.encode(), person=b"datagrams").digest()
         self._are_equal = compare_digest
         self._stream = shake_128(keys[:32])

@@ -6,6 +6,7 @@ import sys
 import time
 from collections.abc import Callable
 from typing import Any, Protocol
+lazy import traceback
 
 IN, OUT = 1, 4
 """The events to wait for. epoll and poll use the same numbers. Errors and hang-ups are always reported."""
@@ -166,6 +167,4 @@ class Loop:
 
 def last_error() -> str:
     """Return the current exception with its traceback, as text for the log."""
-    import traceback  # Imported on first use, because it takes half a megabyte and is rarely needed.
-
     return traceback.format_exc()

@@ -3,6 +3,10 @@
 import os
 import sys
 from collections.abc import Sequence
+lazy from hashlib import blake2b
+
+lazy from cryptography.exceptions import InvalidTag
+lazy from cryptography.hazmat.primitives.ciphers.aead import AESSIV
 
 _NONCE = 16
 
@@ -11,11 +15,6 @@ class SivCipher:
     """Encrypts with a key that is derived from the key of a gate. Call `load_siv` first."""
 
     def __init__(self, key: str) -> None:
-        from hashlib import blake2b
-
-        from cryptography.exceptions import InvalidTag
-        from cryptography.hazmat.primitives.ciphers.aead import AESSIV
-
         self._siv = AESSIV(blake2b(key.encode(), person=b"datagrams-siv").digest())
         self._errors = InvalidTag, ValueError
 

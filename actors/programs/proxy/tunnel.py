@@ -10,12 +10,10 @@ import errno
 import socket
 from collections.abc import Callable
 from contextlib import suppress
-from typing import TYPE_CHECKING, Any
+from typing import Any
+lazy import ssl
 
 from .tls import would_block
-
-if TYPE_CHECKING:
-    import ssl
 
 RECORD = 1 << 14
 FRAME = RECORD - 1

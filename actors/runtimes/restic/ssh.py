@@ -8,6 +8,9 @@ from contextlib import contextmanager
 from pathlib import Path
 from threading import Lock
 
+lazy from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
+lazy from cryptography.hazmat.primitives.serialization import Encoding, NoEncryption, PrivateFormat, PublicFormat
+
 from ...state.values.volume_backups import SshKey
 from ...storage.durable_files import replace_file
 from ..interface import EngineRefused
@@ -52,15 +55,6 @@ def _read(file: Path) -> str:
 
 
 def new_key() -> SshKey:
-    # Only imported when needed, because it takes 16 MiB.
-    from cryptography.hazmat.primitives.asymmetric.ed25519 import Ed25519PrivateKey
-    from cryptography.hazmat.primitives.serialization import (
-        Encoding,
-        NoEncryption,
-        PrivateFormat,
-        PublicFormat,
-    )
-
     key = Ed25519PrivateKey.generate()
     return SshKey(
         private=key.private_bytes(Encoding.PEM, PrivateFormat.OpenSSH, NoEncryption()).decode(),

@@ -1,15 +1,11 @@
 """Derives from names which stack owns what, as was done before `Rules.OWNERS_ARE_RECORDED`."""
 
-from typing import TYPE_CHECKING
-
 from ..rules import Rules
 from ..tables.versions import earlier_specs
 from ..values.commands import PutStack
 from .holdings import Holding, Taken, addresses_of, names_of
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.services import Service
+lazy from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.services import Service
 
 
 def held_by_others(tables: ClusterTables, command: PutStack) -> Holding | None:

@@ -6,7 +6,6 @@ volume or network owns it, for as long as any service uses it or an engine has t
 """
 
 from collections.abc import Iterable, Iterator
-from typing import TYPE_CHECKING
 
 from ..rules import Rules
 from ..specs.containers import name_in_stack
@@ -15,9 +14,7 @@ from ..tables.versions import earlier_specs
 from ..values.owners import OwnerRecord
 from ..values.records import Refused
 from .holdings import Holding, Taken, holdings_of, names_of
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def check_free(tables: ClusterTables, stack: str, specs: Iterable[ServiceSpec]) -> None:

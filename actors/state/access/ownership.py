@@ -4,8 +4,6 @@ others, and must not change anything that needs the right admin.
 What belongs to other clusters is checked before a command is in the log (`frontdoor/access/other_clusters.py`).
 """
 
-from typing import TYPE_CHECKING
-
 from ..rules import Rules
 from ..tables.command_sources import as_deployment
 from ..tables.kept_settings import complete_stack
@@ -14,9 +12,7 @@ from ..values import commands as c
 from ..values.records import Refused
 from . import admin_changes, older_ownership, owners
 from .holdings import Holding, Taken, addresses_of
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def check_owner(tables: ClusterTables, command: c.Command, stacks: tuple[str, ...]) -> None:

@@ -1,16 +1,12 @@
 """Access tokens of people and programs: what each may do, and until when. Only cluster 0 stores tokens."""
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from ..tables.cluster_tables import Handlers
 from ..values import commands as c
 from ..values.changes import Change
 from ..values.records import Outcome, Refused, TokenRecord
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 MOST_TOKENS = 1_000
 

@@ -1,11 +1,9 @@
 """The numbers of replicas and nodes, for monitoring."""
 
-from typing import TYPE_CHECKING, NamedTuple, TypedDict
+from typing import NamedTuple, TypedDict
 
 from ..values.task_states import TaskState
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 _PLACED = tuple([state for state in TaskState if TaskState.ASSIGNED <= state <= TaskState.RUNNING])
 

@@ -5,7 +5,6 @@ adds the reason of each node, which is the first filter in `state/tables/node_fi
 """
 
 import math
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -27,9 +26,7 @@ from ..values.task_states import TaskState
 from ..volumes.problems import cannot_leave, data_problem
 from .pending_reasons import describe_last_exit, find_hold, why_pending
 from .standbys import placed_database, why_members_stay
-
-if TYPE_CHECKING:
-    from .queries import Queries
+lazy from .queries import Queries
 
 SLOW_MS = 10_000
 """Replicas that have been starting for this long are reported."""

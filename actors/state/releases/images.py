@@ -3,15 +3,12 @@ rollbacks have undone."""
 
 from collections.abc import Collection, Iterator
 from itertools import pairwise
-from typing import TYPE_CHECKING
 
 from ..specs.service import ServiceSpec
 from ..tables.releases import ReleaseHistory, subject_of
 from ..tables.services import Service
 from ..tables.versions import list_earlier_images, pinned_image
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def list_rollback_builds(tables: ClusterTables, known_local: Collection[str]) -> list[str]:

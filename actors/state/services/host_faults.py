@@ -6,8 +6,6 @@ the release's fault. A crash is only excused if something points to the host, be
 exposed to visitors twice.
 """
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from ...causes.other_programs import may_blame_disk
@@ -17,9 +15,7 @@ from ..tables.tasks import Task, Tasks
 from ..values.records import SuspectHost
 from ..values.task_states import TaskState
 from .updates import policy_of
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def excuse_failures(tables: ClusterTables, service: Service, failed: Tasks) -> None:

@@ -1,7 +1,5 @@
 """Jobs: their time limit and their retries."""
 
-from typing import TYPE_CHECKING
-
 from ..rules import Rules
 from ..tables import exit_history, restarts, resting_slots
 from ..tables.exit_history import EXITS_KEPT, Exit
@@ -10,9 +8,7 @@ from ..tables.tasks import Tasks
 from ..values.changes import Change
 from ..values.task_states import TaskState
 from . import updates
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def resume_if_completed(tables: ClusterTables, change: Change, job: Service, ended: Tasks) -> None:

@@ -6,13 +6,10 @@ no update, so it counts unless it is failing, or is held back by a job or a fail
 """
 
 from collections.abc import Iterable
-from typing import TYPE_CHECKING
 
 from ..rules import Rules
 from ..tables.services import Service, is_completed
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def has_served(tables: ClusterTables, service: Service) -> bool:

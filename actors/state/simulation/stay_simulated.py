@@ -4,15 +4,11 @@ restarts or deploys them.
 Otherwise, everything that was tried out would start for real as soon as the server is started with a runtime.
 """
 
-from typing import TYPE_CHECKING
-
 from ..rules import Rules
 from ..specs.service import wanted_runtime
 from ..values.task_states import TaskState
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.services import Service
+lazy from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.services import Service
 
 
 def runtimes_changed(tables: ClusterTables, *, was_real: bool, since: int) -> None:

@@ -1,16 +1,12 @@
 """What nodes report about replicas that have not ended: an image that cannot be pulled, a broken health check."""
 
-from typing import TYPE_CHECKING
-
 from ...causes.delays import Noticed
 from ...causes.kinds import BrokenCheck
 from ...causes.packed import unpack_cause
 from ..values.commands import Notice
 from ..values.records import StoredNotice
-
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
-    from .services import Service
+lazy from .cluster_tables import ClusterTables
+lazy from .services import Service
 
 
 def take_notices(tables: ClusterTables, node: int, told: tuple[Notice, ...]) -> bool:

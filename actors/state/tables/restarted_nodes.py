@@ -1,13 +1,9 @@
 """Retries the replicas that a node refused as soon as it restarts, because its settings may allow them now."""
 
-from typing import TYPE_CHECKING
-
 from ..rules import Rules
 from . import exit_history, restarts
-
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
-    from .services import Service
+lazy from .cluster_tables import ClusterTables
+lazy from .services import Service
 
 
 def has_refused(tables: ClusterTables) -> bool:

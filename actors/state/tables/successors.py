@@ -4,13 +4,9 @@ share its volumes and ports. That includes the replicas of a removed service wit
 The plan assigns the node immediately, so that the room is reserved. The node receives the assignment later.
 """
 
-from typing import TYPE_CHECKING
-
 from ..values.task_states import TaskState
 from .tasks import NO_TASKS, Tasks
-
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
+lazy from .cluster_tables import ClusterTables
 
 
 def wait_for_another(tables: ClusterTables, tasks: Tasks) -> Tasks:

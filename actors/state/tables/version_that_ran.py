@@ -4,8 +4,6 @@ The exception is a service with data that stops first. Once a newer version or i
 data, an older program could damage it. `Service.last_started` records which version has opened it.
 """
 
-from typing import TYPE_CHECKING
-
 from msgspec.structs import replace
 
 from ..rules import Rules
@@ -19,9 +17,7 @@ from .pre_start import stops_for_steps
 from .services import Service
 from .tasks import Tasks
 from .versions import is_unproven, older_templates
-
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
+lazy from .cluster_tables import ClusterTables
 
 MAX_RETURNS = 3
 """How often each old replica returns beside a new one that is still starting. These restarts are not delayed."""

@@ -1,7 +1,6 @@
 """Records where the data of volumes is, as replicas start, report and move."""
 
 from collections.abc import Callable
-from typing import TYPE_CHECKING
 
 from msgspec.structs import replace
 
@@ -15,10 +14,8 @@ from . import exit_history
 from .tasks import Task, Tasks
 from .versions import pinned_image
 from .volumes import VolumeTable
-
-if TYPE_CHECKING:
-    from .cluster_tables import ClusterTables
-    from .services import Service
+lazy from .cluster_tables import ClusterTables
+lazy from .services import Service
 
 
 def claim(tables: ClusterTables, service: Service, slot: int, node: int) -> bool:

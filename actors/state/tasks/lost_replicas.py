@@ -4,8 +4,6 @@ Processing the services one by one would cost as much for one replica as for a t
 replicas of hundreds of services. The result is the same as from `plan_execution.py`, in the same order.
 """
 
-from typing import TYPE_CHECKING
-
 import numpy as np
 
 from ..rules import Rules
@@ -16,9 +14,7 @@ from ..values.needs import Needs
 from ..values.number_runs import Ints, distinct, expand
 from . import stand_ins
 from .plans import ParsedPlan
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 FEW_NODES = 50
 """Up to this number of down nodes, their tasks are found by node. With more, all tasks are examined."""

@@ -1,7 +1,5 @@
 """Applies plans: tasks stop, are replaced and start, as far as the state still allows it."""
 
-from typing import TYPE_CHECKING
-
 import numpy as np
 
 from ..rules import Rules
@@ -22,9 +20,7 @@ from ..values.settings import PRIORITY_GAP
 from . import stand_ins
 from .lost_replicas import replace_lost
 from .plans import ParsedPlan
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def carry_out(tables: ClusterTables, change: Change, plan: tuple[ParsedPlan, ...]) -> None:

@@ -5,17 +5,13 @@ so that a returning host does not stop a healthy replica in favour of one that i
 desired state is ORPHANED. It stays in the assignments of its node, but counts neither as a replica nor as load.
 """
 
-from typing import TYPE_CHECKING
-
 from ..rules import Rules
 from ..specs.volumes import may_overlap
 from ..tables.services import Service
 from ..tables.tasks import NO_TASKS, Tasks
 from ..values.changes import Change
 from ..values.task_states import TaskState
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def keep(tables: ClusterTables, replaced: Tasks) -> None:

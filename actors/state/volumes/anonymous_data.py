@@ -6,16 +6,13 @@ Only files that no backup has may tie a service to a lost host.
 
 from collections.abc import Iterator
 from posixpath import normpath
-from typing import TYPE_CHECKING
 
 from ..specs.directories import contains
 from ..specs.volumes import Volume, is_among, is_anonymous, name_of, slot_with
 from ..values.volume_backups import AnonymousPath
 from .move_targets import connected
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.services import Service
+lazy from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.services import Service
 
 
 def list_anonymous_paths(tables: ClusterTables, volume: str) -> tuple[AnonymousPath, ...]:

@@ -1,7 +1,6 @@
 """What a backup has to know of the services that use its volume. None of this is used in `apply`."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ..specs.databases.backups import holds_database
 from ..specs.directories import contains, normalized
@@ -10,10 +9,8 @@ from ..tables.volume_places import list_slots_with_data
 from ..values.volume_backups import ReplicaMount, is_enclosed
 from .anonymous_data import list_anonymous_paths
 from .backed_up import BackedUp, backed_up
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.services import Service
+lazy from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.services import Service
 
 
 def needs_pause(tables: ClusterTables, backup: BackedUp) -> bool:

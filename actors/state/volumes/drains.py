@@ -1,15 +1,12 @@
 """Decides which volume leaves a draining node next, and where it goes, if the user has asked to move volumes."""
 
 from collections.abc import Iterator
-from typing import TYPE_CHECKING
 
 from ..specs.directories import is_directory
 from ..values.records import NodeRecord, Refused
 from .move_targets import connected
 from .moves import planned_move
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def drained(tables: ClusterTables) -> Iterator[tuple[str, str] | None]:

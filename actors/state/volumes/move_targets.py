@@ -2,7 +2,6 @@
 engine."""
 
 from collections.abc import Collection, Iterator
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -12,10 +11,8 @@ from ..tables.nodes import Room
 from ..tables.versions import older_templates
 from ..tables.volume_places import volumes_at
 from ..values.records import NodeRecord
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.services import Service
+lazy from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.services import Service
 
 
 def connected(tables: ClusterTables, volume: str) -> tuple[str, ...]:

@@ -2,7 +2,6 @@
 
 from collections.abc import Iterator
 from shlex import quote
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -17,10 +16,8 @@ from ..values.commands import ContinueVolumeMove, EndVolumeMove, MoveVolume, Vol
 from ..values.records import NodeRecord, Outcome, Refused
 from .commands import other_copy_refusal
 from .move_targets import connected, why_not_there
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
-    from ..tables.tasks import Tasks
+lazy from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.tasks import Tasks
 
 
 def move_volume(tables: ClusterTables, change: Change, command: MoveVolume) -> Outcome:

@@ -6,7 +6,6 @@ they had.
 """
 
 from shlex import quote
-from typing import TYPE_CHECKING
 
 import msgspec
 
@@ -27,9 +26,7 @@ from .commands import other_copy_refusal
 from .move_targets import connected, why_not_there
 from .ranks import raise_ranks
 from .undone_jobs import mark_undone_jobs, repeat_jobs
-
-if TYPE_CHECKING:
-    from ..tables.cluster_tables import ClusterTables
+lazy from ..tables.cluster_tables import ClusterTables
 
 
 def restore_volume(tables: ClusterTables, change: Change, command: RestoreVolume, *, is_found: bool = False) -> Outcome:

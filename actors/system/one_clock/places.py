@@ -4,6 +4,7 @@ import gc
 from collections.abc import Callable
 from functools import partial
 from typing import Any
+lazy import ctypes
 
 from ..standard_waits import Replacement
 
@@ -40,8 +41,6 @@ def replace_in_class(cls: type, name: str, simulated: object) -> Replacement:
     (attributes,) = gc.get_referents(vars(cls))  # the dictionary behind the read-only view
 
     def write(value: object) -> None:
-        import ctypes
-
         attributes[name] = value
         # Python caches the attributes of classes, and requires this call after such a change.
         ctypes.pythonapi.PyType_Modified(ctypes.py_object(cls))

@@ -10,12 +10,9 @@ import sys
 from collections.abc import Callable
 from functools import partial
 from threading import current_thread, local
-from typing import TYPE_CHECKING
 
 from .notices import Notices
-
-if TYPE_CHECKING:
-    from ..virtual import Virtual
+lazy from ..virtual import Virtual
 
 FREE_ROUNDS, FREE_ROUNDS_ON_ONE_CLOCK = 50_000, 5_000
 CHECK_NS, CALL_NS = 5_000, 20_000

@@ -6,15 +6,12 @@ import sys
 from contextlib import suppress
 from threading import Lock, get_ident
 from types import FrameType
-from typing import TYPE_CHECKING
 
 from ...crashes import record_crash
 from ..errors import Deadlock
 from ..stack import CHECK_S, Blockage, is_at_lock, is_at_socket
 from .callers import find_innermost, is_debugged
-
-if TYPE_CHECKING:
-    from ..waits import Waits
+lazy from ..waits import Waits
 
 TURN_S = 0.01
 

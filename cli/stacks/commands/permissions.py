@@ -8,11 +8,13 @@ from raftyard.actors.problems.words import counted
 from raftyard.actors.projects.server_host import ServerHost
 from raftyard.api.client import Client
 from raftyard.projects.server_facts import describe_host
+lazy from raftyard.actors.projects.needs import find_needs, missing_needs
 
 from ...client.declaring import Commands, name_of, shown_as, with_client
 from ...errors import Failed
 from ...output.printing import Answer, Column, Table
 from ..questions import echo_needs, require_consent
+lazy from ...client.answered_specs import decode_spec
 
 
 def _describe_access(permission: Answer) -> str:
@@ -51,10 +53,6 @@ def _grant(client: Client, name: str, is_agreed: bool) -> None:
 
     Lists the paths and privileges, and asks first. Run it on the host itself, as root or as the server's user.
     """
-    from raftyard.actors.projects.needs import find_needs, missing_needs
-
-    from ...client.answered_specs import decode_spec
-
     host = _require_this_host(client)
     services = {service["name"]: service for service in client.ask("GET", f"stacks/{name}")["services"]}
     specs = {service: decode_spec(shown["spec"]) for service, shown in services.items()}

@@ -2,12 +2,12 @@
 
 from collections.abc import Iterator
 from shlex import quote
-from typing import TYPE_CHECKING
 
 import click
 
 from raftyard.actors.problems.words import span
 from raftyard.api.client import Client
+lazy from raftyard.actors.responses import ReleaseView
 
 from ...client.declaring import shown_as
 from ...client.lookups import find_service, find_stack
@@ -18,9 +18,6 @@ from ...output.release_backups import summarize_backups
 from ...output.release_words import group_changes, shorten_commit
 from ..options import with_selection
 from ..selection import Selection, require_project_name
-
-if TYPE_CHECKING:
-    from raftyard.actors.responses import ReleaseView
 
 _OUTCOMES = {"in-progress": "in progress", "crashing": "kept crashing"}
 

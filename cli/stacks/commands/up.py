@@ -7,10 +7,15 @@ import click
 
 from raftyard.api.client import Client
 from raftyard.api.errors import MAX_ELECTION_S
+lazy from raftyard.actors.projects.compose_versions import ask_in_background
+lazy from raftyard.projects.service_choice import ServiceChoice
 
 from ...client.declaring import as_json, complete_declared_services, make_alias, with_client
 from ..options import with_project
 from .deployment_options import with_deployment_options
+lazy from ..deployment import UP_MONITOR_S, deploy_stack
+lazy from ..deployment_request import Deployment
+lazy from .preview import preview_deployment
 
 
 @click.command("up")
@@ -67,14 +72,7 @@ def up(
     Files, variables, profiles and the project's name are found as by `docker compose up -d`. If Compose is running
     the project, its containers are replaced, and their data is kept. With SERVICE, other services stay as they are.
     """
-    from raftyard.actors.projects.compose_versions import ask_in_background
-
     ask_in_background()
-    from raftyard.projects.service_choice import ServiceChoice
-
-    from ..deployment import UP_MONITOR_S, deploy_stack
-    from ..deployment_request import Deployment
-
     replicas = dict(map(_parse_scale, scale))
     choice = ServiceChoice(services, with_dependencies=not no_deps, replicas=replicas, removes_orphans=remove_orphans)
     deployment = Deployment(is_up=True, max_monitor_s=UP_MONITOR_S, choice=choice, pull=pull == "always", **options)
@@ -82,8 +80,6 @@ def up(
         raise click.UsageError("--rollback-on-failure has to wait for the release; omit --no-wait")
     client.sit_out_elections(min(deployment.timeout_s, MAX_ELECTION_S))
     if is_dry_run:
-        from .preview import preview_deployment
-
         preview_deployment(client, deployment)
     else:
         deploy_stack(client, deployment)

@@ -112,8 +112,8 @@ def test_a_machine_without_time_zones_says_so_and_knows_utc(monkeypatch: pytest.
     def no_data(name: str) -> None:
         raise LookupError(name)
 
-    monkeypatch.setattr("zoneinfo.ZoneInfo", no_data)
-    monkeypatch.setattr("zoneinfo.available_timezones", set)
+    monkeypatch.setattr("raftyard.actors.system.wall.ZoneInfo", no_data)
+    monkeypatch.setattr("raftyard.actors.system.wall.available_timezones", set)
     check_schedule(cron("* * * * *"))
     with pytest.raises(InvalidCall) as caught:
         check_schedule(cron("* * * * *", BERLIN))

@@ -12,6 +12,7 @@ import sys
 from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
+lazy import resource  # Windows lacks it.
 
 import pytest
 from disk_yard import GOOD, DiskYard
@@ -90,8 +91,6 @@ def test_after_a_failed_sync_a_disk_writes_nothing_until_it_is_read_again() -> N
 def fill_up(path: Path, limit: int) -> None:
     """For a process of its own, whose files may not grow beyond the limit: prints what was saved, and what was said."""
     signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
-    import resource
-
     resource.setrlimit(resource.RLIMIT_FSIZE, (limit, limit))
     storage = SqliteStorage(path, "0", "a", FRESH)
     storage.load()

@@ -18,6 +18,7 @@ from raftyard.actors.scenarios import Simulation, play, read_scenario, told
 from raftyard.actors.scenarios.format import RaftShape
 from raftyard.actors.scenarios.quantities import ns_of
 from raftyard.actors.scenarios.summary import replay_command
+lazy from raftyard.actors.replicas.agent import Agent
 
 
 @pytest.mark.slow
@@ -208,8 +209,6 @@ def test_a_seed_is_drawn_and_told_where_none_is_given():
 
 
 def test_a_crashed_actor_fails_the_scenario_with_its_error(monkeypatch: pytest.MonkeyPatch):
-    from raftyard.actors.replicas.agent import Agent
-
     def broken(*_: object) -> None:
         raise RuntimeError("the agent is broken")
 

@@ -15,6 +15,7 @@ from raftyard.actors.scenarios import (
 )
 from raftyard.actors.scenarios.format import VERBS, ClusterShape, DiskShape, EngineShape
 from raftyard.actors.system import Actor
+lazy from raftyard.actors.messages import DescribeLink, link_actor
 
 ALWAYS = (
     "raft",
@@ -112,8 +113,6 @@ def test_nodes_that_no_group_names_are_one_more_group(sim: Simulation):
 
 
 def policy(sim: Simulation, source: str, target: str):
-    from raftyard.actors.messages import DescribeLink, link_actor
-
     return sim.system.ask(link_actor("0", source, target), DescribeLink()).policy
 
 

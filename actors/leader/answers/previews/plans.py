@@ -6,7 +6,7 @@ plan and the cluster are independent.
 
 from collections import deque
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Protocol
+from typing import Protocol
 
 import msgspec
 
@@ -33,10 +33,9 @@ from ..stacks import list_planned_dangers
 from ..standbys import database_conditions
 from .standby_plans import plan_with_standbys, survival_with_standbys
 from .state_copies import BackupCopies
-
-if TYPE_CHECKING:
-    from ....scheduling.preview.effects import Planned, ServicePlanned
-    from ....scheduling.preview.survival import Survival
+lazy from ....scheduling.preview.effects import Planned, ServicePlanned, plan_slices
+lazy from ....scheduling.preview.survival import Survival, survival_slices
+lazy from ....scheduling.rebalancing.cluster_plan import even_slices
 
 MAX_WAITING_PLANS = 8
 """Each plan needs a copy of the state, so plans are computed one after the other."""
@@ -104,11 +103,6 @@ class Previews:
             self._leader.context.send(asked.reply_to, answer)
 
     def _compute_plan(self, asked: DescribeState | PlanRebalance) -> Generator[None, None, Value]:
-        # Imported on first use, because most servers are never asked for a plan.
-        from ....scheduling.preview.effects import plan_slices
-        from ....scheduling.preview.survival import survival_slices
-        from ....scheduling.rebalancing.cluster_plan import even_slices
-
         leader = self._leader
         if isinstance(asked, PlanRebalance):
             plan = yield from even_slices(leader.state, asked.max_moves)

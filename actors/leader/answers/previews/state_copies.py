@@ -1,13 +1,11 @@
 """Copies the whole state for a backup. A copy can be larger than a message, so it is sent in parts."""
 
 from collections.abc import Generator
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ....messages import Message
 from ....system import Timer
-
-if TYPE_CHECKING:
-    from ...leading_node import LeadingNode
+lazy from ...leading_node import LeadingNode
 
 PART_BYTES = 4 << 20
 KEEP_S = 60.0

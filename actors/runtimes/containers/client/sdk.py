@@ -9,6 +9,8 @@ from typing import Any
 
 from ...interface import EngineRefused
 from .address import EngineAddress
+lazy from .engine_client import EngineClient
+lazy from .ssh import SshPool, ssh_hostname
 
 WORKERS = 16
 """The maximum number of simultaneous calls."""
@@ -24,12 +26,8 @@ def sdk(module: str) -> Any:
 
 def open_client(address: EngineAddress, version: str) -> Any:
     """Create a client for this `version` of the API. It connects with its first call."""
-    from .engine_client import EngineClient
-
     options: dict[str, Any] = {"version": version, "timeout": TIMEOUT_S, "max_pool_size": WORKERS}
     if address.url.startswith("ssh://"):
-        from .ssh import SshPool
-
         if which("ssh") is None:
             raise EngineRefused(f"{address.url} needs the command ssh, which is not installed")
         client = EngineClient("unix:///ssh", **options)
@@ -88,7 +86,5 @@ def machine_address(address: EngineAddress) -> str:
     """The IP address at which the engine's machine is reached, or an empty string if it is this one. Raises OSError."""
     host = address.machine
     if host and address.url.startswith("ssh://"):
-        from .ssh import ssh_hostname
-
         host = ssh_hostname(address.url)
     return str(socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)[0][4][0]) if host else ""

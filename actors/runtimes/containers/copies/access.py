@@ -5,19 +5,18 @@ from collections.abc import Sequence
 from functools import cached_property
 from pathlib import Path
 from threading import Lock
-from typing import TYPE_CHECKING, Any
+from typing import Any
 
 from ....portable.files import sync_folder
 from ....storage.durable_files import make_folder, replace_file
 from ...interface import EngineRefused
 from ...resource_names import check_name
 from ..client.api import EngineApi
-
-if TYPE_CHECKING:
-    from ....programs.fence.guard import Lease
-    from .fence import FenceProcess
-    from .pools import ContainerPools
-    from .volumes import PoolVolumes
+lazy from ....programs.fence.guard import Lease
+lazy from .fence import FenceProcess
+lazy from .pools import ContainerPools
+lazy from .requirements import find_obstacle
+lazy from .volumes import PoolVolumes
 
 _NOTE = ".note"
 
@@ -35,8 +34,6 @@ class PoolAccess:
 
     def check_requirements(self, cluster: str) -> None:
         """Raise EngineRefused if a stack of this cluster cannot have a pool here."""
-        from .requirements import find_obstacle
-
         if obstacle := find_obstacle(self._api, cluster):
             raise EngineRefused(obstacle)
 
@@ -76,13 +73,9 @@ class PoolAccess:
 
     @cached_property
     def _fence(self) -> FenceProcess:
-        from .fence import FenceProcess
-
         return FenceProcess(self._api.socket, self._home, self._folder)
 
     def _load(self) -> ContainerPools:
-        from .pools import ContainerPools
-
         with self._lock:
             self._pools = self._pools or ContainerPools(self._api, self._home, self._folder, self)
             return self._pools

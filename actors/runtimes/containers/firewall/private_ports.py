@@ -13,6 +13,7 @@ from typing import Any
 from ..client.api import EngineApi
 from ..client.inspection import inspect_details
 from ..labels import PRIVATE_PORTS
+lazy from ..client.ssh import ssh_client_address
 
 Row = Mapping[str, Any]
 _PORTS = range(61_000, 65_536)
@@ -62,8 +63,6 @@ def list_own_addresses(api: EngineApi) -> tuple[str, ...]:
         route.connect((api.publishes_at, _PORTS[0]))  # This only selects a route, and sends nothing.
         addresses = [route.getsockname()[0]]
     if api.url.startswith("ssh://"):
-        from ..client.ssh import ssh_client_address
-
         # It differs if this host is behind NAT.
         seen = ssh_client_address(api.url)
         if seen and (":" in seen) == is_ipv6 and seen not in addresses:

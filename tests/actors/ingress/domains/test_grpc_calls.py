@@ -13,6 +13,7 @@ import pytest
 from replica import published
 from served_shop import Shop, haproxy_version, needs_haproxy
 from waiting import until
+lazy import grpc
 
 from raftyard.actors.ingress.domains.authority import issue, new_authority
 from raftyard.actors.ingress.domains.web_server import Route
@@ -65,8 +66,6 @@ def channel(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFac
 
 def outcome(call: Callable[[], Any]) -> list[bytes | str]:
     """Return the messages of a call, followed by its status if it has failed."""
-    import grpc
-
     messages: list[bytes | str] = []
     try:
         answer = call()
