@@ -10,7 +10,3 @@ class Role(Enum):
     """Requests votes, or asks whether it would get them (pre-vote)."""
     LEARNER = "learner"
     """Receives the log and has no vote. Also a member that is not added yet, or was removed."""
-
-
-# In CPython 3.11, accessing an enum's member takes ten times as long as a name, and each step compares several roles.
-LEADER, CANDIDATE = Role.LEADER, Role.CANDIDATE
