@@ -56,6 +56,17 @@ def test_a_replica_whose_shim_was_killed_still_runs(processes: ProcessRuntime, t
     assert ended(processes, id).exit_code is None
 
 
+def test_the_uptime_of_a_replica_is_found_in_its_folder(processes: ProcessRuntime, tmp_path: Path):
+    id = processes.create(wanted())
+    pid_file = tmp_path / "replicas" / id / "pid"
+    until(lambda: pid_file.exists() and pid_file.read_text())
+    an_hour_earlier = pid_file.stat().st_mtime - 3600
+    os.utime(pid_file, (an_hour_earlier, an_hour_earlier))
+
+    assert 3600 <= processes.uptime_s(id) < 7200
+    assert processes.uptime_s("gone") is None
+
+
 def test_an_unknown_command_is_refused_with_its_name(processes: ProcessRuntime):
     with pytest.raises(EngineRefused, match="no such command: ngnix"):
         processes.create(wanted(1, "ngnix"))

@@ -67,3 +67,38 @@ def test_the_past_has_its_own_nodes_and_admits_what_is_unknown(visit, tmp_path):
         expect(page.locator("g.node:not(.worker)")).to_have_count(5)
         expect(node(page, "node_5")).to_have_count(0)
         expect(page.get_by_role("slider", name="time")).to_contain_text(old)
+
+
+def test_an_open_page_forgets_a_simulated_run_when_its_server_restarts(visit, tmp_path):
+    with program(tmp_path / "server", nodes=5) as server:
+        server.settings = {"CLOCK": "virtual"}
+        server.start()
+        page = visit(server)
+        page.get_by_role("button", name="Add a node").click()
+        expect(event(page, "node_5")).to_be_visible()
+
+        server.stop()
+        expect(headline(page)).to_contain_text("does not respond")
+        server.start()
+
+        expect(node(page, "node_5")).to_have_count(0)
+        expect(event(page, "node_5")).to_have_count(0)
+
+
+def test_a_question_does_not_remove_a_later_node_with_the_same_name(visit, tmp_path):
+    with program(tmp_path / "server", nodes=5) as server:
+        server.start()
+        page = visit(server)
+        page.get_by_role("button", name="Add a node").click()
+        node(page, "node_5").click()
+        page.get_by_role("button", name="Remove…").click()
+        expect(page.get_by_role("dialog")).to_be_visible()
+        server.call("DELETE", "/clusters/0/nodes/node_5")
+        expect(node(page, "node_5")).to_have_count(0)
+        server.call("POST", "/clusters/0/nodes", {})
+        expect(node(page, "node_5")).to_have_count(1)
+
+        page.get_by_role("button", name="Remove node_5").click()
+
+        expect(page.get_by_role("dialog")).to_contain_text("Somebody else")
+        expect(node(page, "node_5")).to_have_count(1)

@@ -121,12 +121,13 @@ const changes = {
   'membership-changed'(model, { data }) {
     model.voters = data.voters;
   },
-  'node-added'(model, { data }) {
+  'node-added'(model, { data, seq }) {
     const role = (data.votes ?? model.voters.includes(data.name)) ? 'follower' : 'worker';
     editNode(model, data.name, {
       role,
       ...model.nodes.get(data.name),
       epoch: model.epoch,
+      addedBy: seq, // A later node can have the same name.
       capacity: data.capacity,
       status: 'ready',
     });

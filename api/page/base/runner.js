@@ -68,7 +68,7 @@ export class Runner {
     const show = (sentence, hasFailed) =>
       set({
         action,
-        said: [sentence, ...notes.map((note) => note.sentence)].join('. '),
+        said: [sentence, ...notes.map((note) => note.sentence)].map((one) => one.replace(/\.$/, '')).join('. '),
         isBad: hasFailed || notes.some((note) => note.severity === 'error'),
       });
     // The next action may come before the event of this one.

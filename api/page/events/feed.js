@@ -241,6 +241,7 @@ export function follow(cluster, tell) {
       if (mine !== visit || mine.signal.aborted) return;
       mine.abort();
       const isRefused = [401, 403].includes(error.status);
+      if (isSimulated) startedAt = null; // The server may have restarted, and all simulated runs start at the same time.
       tell([{ kind: isRefused ? 'locked' : 'silent', status: error.status, why: error.status ? error.message : '' }]);
       if (!isRefused) again();
     }

@@ -19,14 +19,16 @@ const STEPS = 5;
 
 const replicasOn = ({ services }, node) => [...services.values()].reduce((sum, { on }) => sum + (on.get(node) ?? 0), 0);
 
-/** What has happened since the example was started: who was `deposed` by cut links, whether these were restored
- *  afterwards, and whether any replica has moved. */
+/** What has happened since the example was started: who was `deposed` by cut links, who was its `successor`, whether
+ *  it was removed, whether the links were restored afterwards, and whether any replica has moved. */
 const storyOf = memo((lines) => {
   let leader = null, cuts = 0, story = {};
   for (const { kind, node, data } of lines.all.flatMap(({ events }) => events).sort((a, b) => a.seq - b.seq)) {
     const hasFallen = kind === 'leader-elected' || (kind === 'leader-stepped-down' && node === leader);
     if (hasFallen && cuts > 0 && data.reason !== 'transferred') story.deposed ??= leader;
     if (hasFallen) leader = kind === 'leader-elected' ? node : null;
+    if (story.deposed) story.successor ??= leader;
+    if (kind === 'node-removed' && data.name === story.deposed) story.isRemoved = true;
     if (kind === 'link-cut') cuts++;
     if (kind === 'link-restored' && !--cuts && story.deposed) story.isRepaired = true;
     if (['tasks-lost', 'tasks-stopped'].includes(kind)) story.hasMoved = true;
@@ -59,12 +61,13 @@ export class Tour {
     if (!now.services.size) return this.#invitation(now);
     if (![...now.services.values()].some(({ stack }) => stack === STACK)) return null;
 
-    const leader = leaderOf(now), { deposed, isRepaired, hasMoved } = storyOf(history.lines, history.lines.edits);
+    const leader = leaderOf(now), story = storyOf(history.lines, history.lines.edits);
+    const { deposed, successor, isRepaired, hasMoved } = story;
     if (deposed && (isRepaired || !now.cuts.size)) {
-      return session.entries.length ? this.#afterRepair(now, leader, deposed) : null;
+      return session.entries.length ? this.#afterRepair(now, leader, story) : null;
     }
     if (deposed || (leader && isIsolated(now, leader.node))) {
-      return this.#afterIsolation(now, leader, deposed ?? leader.node);
+      return this.#afterIsolation(now, leader, deposed ?? leader.node, successor);
     }
     if (!leader) return null;
     const lost = votersOf(now).filter((name) => !areLinked(now, leader.node, name));
@@ -118,14 +121,14 @@ export class Tour {
     };
   }
 
-  #afterIsolation(now, leader, first) {
+  #afterIsolation(now, leader, first, successor) {
     let happened = `${first} has lost its majority. The others are about to elect a new leader.`;
     if (2 * largestGroup(now) <= votersOf(now).length) {
       happened = 'No group of nodes has a majority, so none can elect a leader. Running replicas are not stopped.';
     } else if (leader && leader.node !== first) {
       const replaces = replicasOn(now, first) ? 'is about to replace' : 'has replaced';
       const elected = `The others have elected ${leader.node}`;
-      const isAway = !areLinked(now, first, leader.node);
+      const isAway = leader.node === successor && !areLinked(now, first, leader.node);
       happened = isAway ? `${elected}, which ${replaces} the replicas of ${first}.` : `${elected}.`;
     }
     return {
@@ -138,8 +141,8 @@ export class Tour {
     };
   }
 
-  #afterRepair(now, leader, first) {
-    const isBack = leader && now.nodes.has(first) && leader.node !== first && areLinked(now, first, leader.node);
+  #afterRepair(now, leader, { deposed: first, isRemoved }) {
+    const isBack = leader && !isRemoved && leader.node !== first && areLinked(now, first, leader.node);
     const happened = isBack ? `${first} is back, and follows ${leader.node}.` : '';
     return {
       number: 5,
