@@ -2,7 +2,7 @@
 
 import json
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from typing import Any, NamedTuple
+from typing import Any, Generic, NamedTuple, TypeVar
 
 from raftyard.actors.parsing.printable import printable
 
@@ -12,14 +12,15 @@ Answer = dict[str, Any]
 """An answer whose fields nothing checks. Prefer the types in `actors/responses/`, and import them only for type
 checkers: at run time, they would double the time of a short command."""
 Cell = str | float | Mapping[str, Any] | Sequence[Any] | None
+ShownRow = TypeVar("ShownRow", bound=Mapping[str, Any], contravariant=True)
 
 
-class Column[Row: Mapping[str, Any]](NamedTuple):
+class Column(NamedTuple, Generic[ShownRow]):  # noqa: UP046 - mypy would infer that a NamedTuple is invariant.
     """A column of a table. `value` is a path into the row, such as `spec.image`, or a function of the row, whose
     fields mypy can check."""
 
     title: str
-    value: str | Callable[[Row], Cell]
+    value: str | Callable[[ShownRow], Cell]
     is_wide: bool = False
     """Whether only `-o wide` includes it."""
     is_note: bool = False
@@ -27,7 +28,7 @@ class Column[Row: Mapping[str, Any]](NamedTuple):
     is_rare: bool = False
     """Whether it is left out while it is empty in all rows."""
 
-    def of(self, row: Row) -> Any:
+    def of(self, row: ShownRow) -> Any:
         """Return the value of this column in a row. Empty if there is none."""
         if callable(self.value):
             return _readable(self.value(row))

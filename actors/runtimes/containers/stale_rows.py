@@ -13,7 +13,8 @@ Row = Mapping[str, Any]
 def may_be_stale(row: Row, ended: Container[str]) -> bool:
     """Check whether a container is worth inspecting, because the events do not confirm its row. `ended` lists the
     containers whose last event was their end."""
-    return row["State"] == ("running" if row["Id"] in ended else "exited")
+    state: str = row["State"]
+    return state == ("running" if row["Id"] in ended else "exited")
 
 
 def correct_row(row: Row, details: Mapping[str, Any]) -> Row:

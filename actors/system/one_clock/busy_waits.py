@@ -24,7 +24,7 @@ def _count_calls(owner: type, method: str) -> Replacement:
 
 
 _QUEUES = (queue.Queue, vars(queue)["_PySimpleQueue"])
-BUSY_WAITS = [
+BUSY_WAITS: list[Replacement] = [
     *[_count_calls(kind, method) for kind in _QUEUES for method in ("get", "get_nowait", "empty", "qsize")],
     _count_calls(Event, "is_set"),
     _count_calls(Future, "done"),

@@ -149,13 +149,13 @@ def _replace_in_time(kind: type[Simulated], *names: str) -> list[Replacement]:
     return [_replace(time, name, kind) for name in variants if hasattr(time, name)]
 
 
-CLOCKS = [
+CLOCKS: list[Replacement] = [
     *_replace_in_time(_Clock, "time", "monotonic", "perf_counter"),
     *_replace_in_time(_ClockById, "clock_gettime"),
     *_replace_in_time(_FromSeconds, "localtime", "gmtime", "ctime"),
     *_replace_in_time(_FromLocalTime, "asctime", "strftime"),
 ]
-PROCESSOR_CLOCKS = _replace_in_time(_ProcessorClock, "process_time", "thread_time")
-RANDOM = [_replace(random, name, _Random) for name in random.__all__ if name.islower()]
-UUID4 = _replace(uuid, "uuid4", _RandomUuid)
-SLEEP_BY_NAME = _replace(time, "sleep", _SleepByName)
+PROCESSOR_CLOCKS: list[Replacement] = _replace_in_time(_ProcessorClock, "process_time", "thread_time")
+RANDOM: list[Replacement] = [_replace(random, name, _Random) for name in random.__all__ if name.islower()]
+UUID4: Replacement = _replace(uuid, "uuid4", _RandomUuid)
+SLEEP_BY_NAME: Replacement = _replace(time, "sleep", _SleepByName)

@@ -67,7 +67,7 @@ def _replace(module: object, name: str, simulated: object) -> Replacement:
 
 
 REAL_QUEUE = queue.SimpleQueue
-LOCKS = [
+LOCKS: list[Replacement] = [
     _replace(threading, "Lock", _Lock),
     _replace(threading, "RLock", _make_reentrant_lock),
     _replace(queue, "SimpleQueue", vars(queue)["_PySimpleQueue"]),
