@@ -5,7 +5,7 @@ place for which it was encrypted.
 """
 
 import binascii
-from base64 import urlsafe_b64decode, urlsafe_b64encode
+from base64 import b64decode, urlsafe_b64encode
 from collections.abc import Sequence
 from hashlib import blake2s
 from pathlib import Path
@@ -36,7 +36,7 @@ class Cipher:
         self._ciphers: dict[str, AESSIV] = {}
         for number, text in enumerate(keys, 1):
             try:
-                key = urlsafe_b64decode(text)
+                key = b64decode(text.replace("-", "+").replace("_", "/"))  # Handmade keys may use either alphabet.
             except binascii.Error, ValueError:
                 key = b""
             if len(key) != KEY_BYTES:

@@ -48,6 +48,8 @@ def add_key(key_file: Path, tell: Tell = log_notice) -> None:
         if key_file.exists():
             file = key_file.resolve()  # A link is kept, because the keys may be on another drive on purpose.
             before = file.stat()
+            if before.st_size:
+                _read(key_file)  # A damaged file stays as it is.
             # With sudo, the file keeps its owner, because the server has to read it.
             owner = None if user_id() in (None, before.st_uid) else (before.st_uid, before.st_gid)
             replace_file(file, f"{new_key()}\n{read_text(file)}".encode(), owner=owner)

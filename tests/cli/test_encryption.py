@@ -1,6 +1,7 @@
 """KEY_FILE: what the data directory and backups contain can only be read with a key that is stored elsewhere."""
 
 import os
+from base64 import b64encode, urlsafe_b64encode
 from pathlib import Path
 
 import pytest
@@ -175,3 +176,20 @@ def test_a_backup_needs_the_key_with_which_it_was_made(tmp_path: Path, key_file:
     assert not contains_secret(tmp_path / "new")
     restored = open_node(DataFolder(tmp_path / "new", open_cipher(key_file, tmp_path / "new")).cluster("0"))
     assert restored.payloads == LOG.payloads[1:]
+
+
+def test_a_key_in_the_standard_alphabet_of_base64_is_the_same_key(tmp_path):
+    key_file, data = tmp_path / "key", tmp_path / "data"
+    ids = set()
+    for encode in (b64encode, urlsafe_b64encode):
+        key_file.write_bytes(encode(b"\xfb\xff" * 32))
+        ids.add(open_cipher(key_file, data).id)
+    assert len(ids) == 1
+
+
+def test_no_key_is_added_to_a_damaged_file(tmp_path):
+    key_file = tmp_path / "key"
+    key_file.write_text("short\n")
+    with pytest.raises(KeyUnusable, match="key 1 is incomplete"):
+        add_key(key_file)
+    assert key_file.read_text() == "short\n"
