@@ -51,7 +51,7 @@ def uses_in(path: Path) -> Iterator[Use]:
     if not re.search(r"^import re$|pattern=", source, re.MULTILINE):
         return
     module = ".".join(file.with_suffix("").parts).removeprefix("raftyard.")
-    names = Names(vars(import_module(f"raftyard.{module}")), str=str)
+    names = Names(vars(import_module(f"raftyard.{module}")), str=str, map=map)
     calls = [node for node in ast.walk(ast.parse(source)) if isinstance(node, ast.Call)]
 
     def value(node: ast.expr) -> object:
