@@ -14,7 +14,7 @@ from ..domains.kept_guards import keep_stack_guards
 from ..rules import Rules
 from ..services import served
 from ..services.removals import describe_service
-from ..specs.service import is_same_template, is_temporary
+from ..specs.service import is_temporary
 from ..tables.cluster_tables import ClusterTables
 from ..tables.services import Service, has_finished
 from ..values.removals import Definition, PreviousDeployment
@@ -29,28 +29,6 @@ def find_target(tables: ClusterTables, stack: str) -> PreviousDeployment | None:
     if on_trial := tuple([service.name for service in services if not _has_passed(tables, service)]):
         return replace(target, on_trial=on_trial)
     return replace(target.undone or target, index=target.index, on_trial=(), is_being_restored=False)
-
-
-def list_undoable(tables: ClusterTables, stack: str, index: int) -> list[str]:
-    """List the services that a rollback would replace, remove or bring back, if it would undo the deployment of the
-    entry `index`. 0 stands for the last one."""
-    target = find_target(tables, stack)
-    if target is None or target.is_being_restored or index not in (0, target.index):
-        return []
-    services = {service.name: service for service in _list_services(tables, stack)}
-    changed = [
-        definition.name
-        for definition in target.services
-        if definition.has_served and not _runs_definition(services.get(definition.name), definition)
-    ]
-    known = {definition.name for definition in target.services}
-    return [*changed, *[name for name in services if name not in known]]
-
-
-def _runs_definition(service: Service | None, definition: Definition) -> bool:
-    if service is None or not is_same_template(service.spec, definition.spec):
-        return False
-    return definition.image in ("", dict(service.images).get(service.next_template))
 
 
 def _has_passed(tables: ClusterTables, service: Service) -> bool:

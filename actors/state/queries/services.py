@@ -382,7 +382,7 @@ class ServiceQueries:
 
         now_ms, here and below: the time on the cluster clock, if it is later than in the log.
         """
-        waiting = [self._pending(service, now_ms) for service in self._tables.services.unsettled()]
+        waiting = [self.pending_of(name, now_ms) for name in self.waiting()]
         return tuple([pending for pending in waiting if pending is not None])
 
     def waiting(self) -> tuple[str, ...]:
@@ -392,17 +392,10 @@ class ServiceQueries:
     def pending_of(self, service: str, now_ms: int | None = None) -> Pending | None:
         """Say which replicas of a service wait, and why. None if none waits. Each call examines all nodes."""
         found = self._tables.services.find(service)
-        return None if found is None else self._pending(found, now_ms)
-
-    def _pending(self, service: Service, now_ms: int | None) -> Pending | None:
-        if not service.pending:
+        if found is None or not found.pending:
             return None
-        return Pending(
-            service=service.name,
-            waiting=service.pending,
-            replicas=service.replicas,
-            reason=str(find_delay(service, self._tables, now_ms)),
-        )
+        reason = str(find_delay(found, self._tables, now_ms))
+        return Pending(service=found.name, waiting=found.pending, replicas=found.replicas, reason=reason)
 
     def delay_of(self, service: str, now_ms: int | None = None) -> Delay | None:
         """Why replicas of a service are pending, or what else prevents it from running as it should."""

@@ -131,7 +131,7 @@ def _choose_for_stack(timeline: Timeline, request: RollbackRequest) -> Rollback:
     if number is not None:
         return _plan_named(timeline, number)
     target = _find_target(timeline)
-    if is_unfinished and (target is None or _would_undo(timeline, target, newest)):
+    if is_unfinished and (target is None or _would_undo(target, newest)):
         return _continue_rollback(timeline, newest)
     if target is None:
         raise Refused("invalid", _explain_no_target(timeline))
@@ -290,7 +290,7 @@ def _is_unfinished_rollback(timeline: Timeline, release: Release) -> bool:
     return any(version.progress != "worked" for version in timeline.changed_versions(release).values())
 
 
-def _would_undo(timeline: Timeline, target: Target, rollback: Release) -> bool:
+def _would_undo(target: Target, rollback: Release) -> bool:
     """Check whether a target has a newer version of a service than the one to which that service is returning."""
     returning = [version for name, version in target.versions.items() if name in rollback.changes]
     return any(version.release > (rollback.restores or 0) for version in returning)
