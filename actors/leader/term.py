@@ -34,6 +34,10 @@ class Term:
         """Whether the leader can act on its state, which also needs rules that this version works with."""
         return self.leader.applied >= self.first_index and self.leader.state.rules >= OLDEST_RULES
 
+    def now_ms(self) -> int:
+        """Read this node's own monotonic clock, whose times mean nothing to another leader."""
+        return self.leader.context.now_ns() // NS_PER_MS
+
     def clock_ms(self) -> int:
         """Read the cluster clock: the latest time in the log, plus the time since this leader started."""
         now_ms = self.leader.context.now_ns() // NS_PER_MS

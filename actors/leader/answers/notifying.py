@@ -1,6 +1,6 @@
 """What notifications must not contain, and receivers that cannot be reached."""
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterator
 
 import msgspec
 
@@ -15,14 +15,6 @@ from .kinds import QuestionKind, Source, Value
 
 MAX_EARLIER_VERSIONS = 2
 """How many earlier versions of a service are searched for secrets."""
-
-
-def secrets_of_services(state: ClusterState, services: Iterable[str]) -> tuple[str, ...]:
-    """List the secrets of these services and of their earlier versions, because the last output may predate a
-    rollback."""
-    records = [record for name in services if (record := state.service(name)) is not None]
-    earlier = [spec for record in records for spec in [*earlier_specs(record).values()][-MAX_EARLIER_VERSIONS:]]
-    return secrets_of([*[record.spec for record in records], *earlier])
 
 
 def receiver_problems(state: ClusterState) -> Iterator[ProblemView]:
@@ -40,7 +32,11 @@ def _describe_notifications(source: Source, _: Question) -> Value:
 
 
 def _list_secrets(source: Source, question: Question) -> tuple[str, ...]:
-    return secrets_of_services(source.state, question.names)
+    """List the secrets of the named services and of their earlier versions, because the last output may predate a
+    rollback."""
+    records = [record for name in question.names if (record := source.state.service(name)) is not None]
+    earlier = [spec for record in records for spec in [*earlier_specs(record).values()][-MAX_EARLIER_VERSIONS:]]
+    return secrets_of([*[record.spec for record in records], *earlier])
 
 
 NOTIFYING = QuestionKind("notifying", _describe_notifications)

@@ -16,7 +16,7 @@ from ...state.specs.networking import KnownJob
 from ...state.specs.redaction import spec_view
 from ...state.specs.service import ServiceSpec
 from ...state.tables.services import Service, is_completed
-from ...state.values.records import ServiceRecord, StackRecord
+from ...state.values.records import StackRecord
 from .kinds import QuestionKind, Source, Value, select_page
 from .services import summarize_service
 
@@ -36,13 +36,10 @@ def _describe_stack(source: Source, question: Question) -> responses.StackDetail
     stack = None if question.name is None else state.stack(question.name)
     if stack is None:
         return None
-
-    def summarize(records: tuple[ServiceRecord, ...]) -> list[responses.ServiceSummary]:
-        return [summarize_service(state, record, source.cluster, source.now_ms, source.loop) for record in records]
-
-    detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": summarize(stack.services)})
+    summaries = [summarize_service(source, record) for record in stack.services]
+    detail = cast(responses.StackDetail, {**_summarize_stack(state, stack), "services": summaries})
     if stack.temporary:
-        detail["temporary_services"] = summarize(stack.temporary)
+        detail["temporary_services"] = [summarize_service(source, record) for record in stack.temporary]
     if release := state.newest_release(stack.name):
         detail["release"], detail["release_index"] = release.number, release.origin.index
         if release.origin.commit and (rollback := state.find_commit_rollback(stack.name)):

@@ -19,7 +19,7 @@ def database_condition(state: ClusterState, loop: ControlLoop | None, service: s
     watch = None if loop is None else loop.controllers.standbys.watches.get(service)
     if loop is None or watch is None or service not in state.database_table():
         return None
-    now_ms = loop.controllers.standbys.now_ms()
+    now_ms = loop.term.now_ms()
     return condition_of(state, watch, now_ms, loop.term.shown_ms(), loop.controllers.nodes.silent)
 
 

@@ -16,7 +16,6 @@ from ...state.tables.volume_moves import VolumeMove
 from ...state.values.commands import Command, DecideHandover, DecidePool, PassTime
 from ...state.values.copies import HandoverStep, Pool
 from ...state.values.records import NodeRecord
-from ...units import NS_PER_MS
 from ..controller import Controller
 from ..nodes.liveness import Liveness
 from ..term import Term
@@ -44,9 +43,6 @@ class Copies(Controller):
         self._surveys: dict[str, Survey] = {}
         self._surveyed_index = 0
 
-    def _now_ms(self) -> int:
-        return self.leader.context.now_ns() // NS_PER_MS
-
     def _list_pools(self) -> list[Pool]:
         return list(self.leader.state.volume_table().pools.values())
 
@@ -57,7 +53,7 @@ class Copies(Controller):
         statuses = [
             replace(status, lost=tuple(["" if id == founder else id for id in status.lost])) for status in report.pools
         ]
-        self._heard[node.host_id] = self._now_ms(), tuple(statuses)
+        self._heard[node.host_id] = self.term.now_ms(), tuple(statuses)
         self._note_progress()
         if any(_decide(self.collect_facts(pool)) for pool in self._list_pools()):
             self.leader.look_again()
@@ -70,19 +66,19 @@ class Copies(Controller):
             received = [(status.newest, status.received_mib) for status in statuses if status is not None]
             key = pool.stack, pool.revision
             is_unchanged = key in before and before[key][0] == received
-            self._progress[key] = before[key] if is_unchanged else (received, self._now_ms())
+            self._progress[key] = before[key] if is_unchanged else (received, self.term.now_ms())
 
     def last_status(self, pool: Pool, engine: str, max_age_ms: float = float("inf")) -> PoolStatus | None:
         """Return what an engine has last reported in this term, with the age that its copy has now."""
         heard_ms, statuses = self._heard.get(engine, (0, ()))
         status, passed_ms = (
             next((status for status in statuses if status.stack == pool.stack), None),
-            self._now_ms() - heard_ms,
+            self.term.now_ms() - heard_ms,
         )
         return None if status is None or passed_ms > max_age_ms else replace(status, age_ms=status.age_ms + passed_ms)
 
     def collect_facts(self, pool: Pool) -> PoolFacts:
-        state, now_ms = self.leader.state, self._now_ms()
+        state, now_ms = self.leader.state, self.term.now_ms()
         if self._surveyed_index != state.applied_index:
             self._surveyed_index, self._surveys = state.applied_index, {}
         if pool.stack not in self._surveys:
@@ -114,7 +110,7 @@ class Copies(Controller):
     def due_commands(self) -> Sequence[Command]:
         if not self.leader.state.volume_table().pools:
             return ()
-        all_facts, now_ms = [self.collect_facts(pool) for pool in self._list_pools()], self._now_ms()
+        all_facts, now_ms = [self.collect_facts(pool) for pool in self._list_pools()], self.term.now_ms()
         self._useful_ms = {
             (facts.pool.stack, engine): now_ms if facts.is_useful(engine) else now_ms - useless_ms
             for facts in all_facts

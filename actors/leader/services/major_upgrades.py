@@ -7,7 +7,6 @@ from ...standbys.upgrading import UpgradeWatch
 from ...standbys.view import Member, condition_of
 from ...state.values.commands import AdvanceUpgrade, Command
 from ...state.values.task_states import TaskState
-from ...units import NS_PER_MS
 from ..controller import Controller
 from ..term import Term
 from .standbys import Standbys
@@ -32,7 +31,7 @@ class MajorUpgrades(Controller):
         commands: list[Command] = []
         before, self._waiting_since_ms = self._waiting_since_ms, {}
         for watch in self._standbys.upgrades:
-            upgrade, now_ms, state = watch.upgrade, self._standbys.now_ms(), self.leader.state
+            upgrade, now_ms, state = watch.upgrade, self.term.now_ms(), self.leader.state
             members = condition_of(state, watch.new, now_ms, state.clock_ms(), ()).members
             failure = self._find_failure(watch, members)
             for limit_ms, reason in self._list_delays(watch, members).items():
@@ -48,7 +47,7 @@ class MajorUpgrades(Controller):
                         term=self.term.number,
                         phase=upgrade.phase,
                         failure=failure,
-                        at_ms=self.leader.context.wall_ns() // NS_PER_MS,
+                        at_ms=self.term.wall_ms(),
                     )
                 )
         return commands
@@ -57,7 +56,7 @@ class MajorUpgrades(Controller):
         if watch.upgrade.phase == "checking":
             return watch.is_rehearsed()
         if watch.upgrade.phase == "copying":
-            return watch.new.is_complete(self._standbys.now_ms())
+            return watch.new.is_complete(self.term.now_ms())
         return not self.leader.state.tasks_of_service(watch.upgrade.successor)
 
     def _find_failure(self, watch: UpgradeWatch, members: tuple[Member, ...]) -> str:

@@ -11,7 +11,6 @@ from typing import Protocol
 import msgspec
 
 from ....messages import DescribeState, Message, NodeAnswer, PlanRebalance
-from ....scheduling.placement.measured_usage import Measured
 from ....scheduling.preview.local_images import LocalImages
 from ....scheduling.preview.plan_requests import (
     LossPlanRequest,
@@ -19,7 +18,6 @@ from ....scheduling.preview.plan_requests import (
     SurvivalPlanRequest,
 )
 from ....state.forks import fork_slices
-from ....state.machine import ClusterState
 from ....state.specs.redaction import spec_view
 from ....state.views import Address
 from ...leading_node import LeadingNode
@@ -120,7 +118,9 @@ class Previews:
             copy = yield from fork_slices(leader.state)
         finally:
             leader.resume_applying()
-        term, now_ms, measured = leader.raft.term, self._now_ms(copy), self._measured_usage()
+        term, loop = leader.raft.term, leader.loop
+        now_ms = copy.clock_ms() if loop is None else loop.term.clock_ms()
+        measured = None if loop is None else loop.controllers.usage.measured
         if isinstance(plan_request, SurvivalPlanRequest):
             survival = yield from survival_slices(copy, term, now_ms, measured, images, heirs)
             survival = survival_with_standbys(survival, databases)
@@ -139,14 +139,6 @@ class Previews:
             voters = leader.raft.membership.names.voters
             value["voters"] = self._count_voters(sum(voter in plan_request.nodes for voter in voters))
         return value
-
-    def _now_ms(self, copy: ClusterState) -> int:
-        loop = self._leader.loop
-        return copy.clock_ms() if loop is None else loop.term.clock_ms()
-
-    def _measured_usage(self) -> Measured | None:
-        loop = self._leader.loop
-        return None if loop is None else loop.controllers.usage.measured
 
     def _count_voters(self, lost: int) -> Value:
         """Count the voters that would remain, and say whether they are a majority."""

@@ -5,7 +5,7 @@ import time
 import pytest
 from checked_yard import CheckedYard
 
-from raftyard.actors.leader import VOTER_LOST_S, next_change
+from raftyard.actors.leader.nodes.membership import VOTER_LOST_S, next_change
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.raft.events import AddLearner, ChangeMembership, PromoteLearner, RemoveMember
 from raftyard.actors.raft.membership import Membership
