@@ -148,11 +148,8 @@ class Loads:
 
     def percent(self) -> Ints:
         """int64[nodes]: the usage in percent of the capacity, for the most heavily used metric. May exceed 100."""
-        return self._percent(self._used)
-
-    def _percent(self, used: Mapping[str, Floats]) -> Ints:
         level = np.zeros(self._size)
-        for metric, units in used.items():
+        for metric, units in self._used.items():
             np.maximum(level, units / self._has[metric], out=level)
         return np.floor(level * 100.0 + 1e-9).astype(np.int64)
 

@@ -14,7 +14,7 @@ import numpy as np
 from ...state.values.number_runs import Ints
 from .fleet import WHOLE, Fleet, Reservation
 from .gpu_demand import Demand, Floats
-from .profiles import Direction
+from .profiles import Direction, Profile
 
 STEPS = 25
 """The number of steps of the cosine between 0 and 1."""
@@ -22,11 +22,11 @@ STEP_MILLI = 200
 """The loss that is equivalent to one step."""
 
 
-class Mixed:
+class Mixed(Profile):
     """Scores nodes by loss and direction; higher is better. Learns from `arrived`."""
 
     def __init__(self, fleet: Fleet) -> None:
-        self._fleet = fleet
+        super().__init__(fleet)
         self._demand = Demand(fleet)
         self._direction = Direction(fleet)
         self._now = -1
@@ -34,16 +34,13 @@ class Mixed:
         self._all = np.arange(len(fleet))
         self._steps_by_milli: dict[int, tuple[Floats, Ints]] = {}
 
-    @property
-    def version(self) -> int:
-        """Increases when all scores are out of date."""
-        return self._demand.version
-
     def arrived(self, wanted: Reservation) -> None:
         self._demand.arrived(wanted)
+        self.version = self._demand.version
 
     def know(self, counts: Mapping[Reservation, int]) -> None:
         self._demand.know(counts)
+        self.version = self._demand.version
 
     def scores(self, wanted: Reservation, nodes: Ints) -> tuple[Ints, Ints | None]:
         """Score nodes that have room. Returns int64[nodes] and, if the replica needs a share of a single GPU, the best

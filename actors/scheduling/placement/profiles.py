@@ -1,7 +1,6 @@
 """Scores nodes by profile, in integers. Higher is better, and ties go to the first node."""
 
 from collections.abc import Mapping
-from typing import Protocol
 
 import numpy as np
 
@@ -10,53 +9,37 @@ from .fleet import WHOLE, Fleet, Reservation
 from .gpu_demand import Floats
 
 
-class Profile(Protocol):
-    """What a placer needs from a profile."""
+class Profile:
+    """What a placer needs from a profile. By default, it does not learn from requests."""
 
-    @property
-    def version(self) -> int:
-        """Increases when all scores are out of date."""
-        ...
+    version = 0
+    """Increases when all scores are out of date."""
+
+    def __init__(self, fleet: Fleet) -> None:
+        self._fleet = fleet
 
     def arrived(self, wanted: Reservation) -> None:
         """Count a request for a replica. Not called for repeated attempts."""
-        ...
 
     def know(self, counts: Mapping[Reservation, int]) -> None:
         """Replace all previous requests with these."""
-        ...
 
     def scores(self, wanted: Reservation, nodes: Ints) -> tuple[Ints, Ints | None]:
         """(int64[nodes], devices) for nodes that have room. The scores only depend on the node and on `version`.
 
         devices: int64[nodes], the device for a share of one GPU. None to use the device that is filled up most.
         """
-        ...
+        raise NotImplementedError
 
 
-class _Plain:
-    """A profile that does not learn from requests."""
-
-    version = 0
-
-    def __init__(self, fleet: Fleet) -> None:
-        self._fleet = fleet
-
-    def arrived(self, wanted: Reservation) -> None:
-        pass
-
-    def know(self, counts: Mapping[Reservation, int]) -> None:
-        pass
-
-
-class Spread(_Plain):
+class Spread(Profile):
     """The fewest tasks first, as in Swarm. A placer first compares the number of tasks of the same service."""
 
     def scores(self, wanted: Reservation, nodes: Ints) -> tuple[Ints, None]:
         return -self._fleet.tasks[nodes], None
 
 
-class Binpack(_Plain):
+class Binpack(Profile):
     """The fullest node first, as in Nomad: the sum of 10 - 10^(free fraction) over the columns, with GPUs as an
     additional one."""
 
@@ -81,7 +64,7 @@ class Binpack(_Plain):
         return points
 
 
-class Cosine(_Plain):
+class Cosine(Profile):
     """The node whose free resources best match the proportions of the request, so that resources run out together."""
 
     def __init__(self, fleet: Fleet) -> None:

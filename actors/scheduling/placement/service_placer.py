@@ -150,7 +150,9 @@ class ServicePlacer:
         if each:
             # At least one, otherwise a plan that uses all of its work for the first scores would never progress.
             count = min(count, max(1, self._work_left // each))
-        placed, one_by_one = self._placed(name, spec, needs, count, most, held, levels, faulty, slots_free)
+        one_by_one: list[tuple[int, int]] = []  # (node, devices) of each replica, if they are placed one by one
+        within = self._within(name, spec, needs, levels, one_by_one, slots_free)
+        placed = _fill_tiers(self._tiers(spec, most > 0, faulty), count, most, held, within)
         chosen = self._with_devices(needs, placed, one_by_one)
         self._work_left -= each * chosen.nodes.size
         self._take(name, needs, chosen)
@@ -206,30 +208,6 @@ class ServicePlacer:
             for node in np.flatnonzero(most).tolist()
             if score is None or score[node] != NO_ROOM
         }
-
-    def _placed(
-        self,
-        name: str,
-        spec: ServiceSpec,
-        needs: Needs,
-        count: int,
-        most: Ints,
-        held: Ints,
-        levels: Sequence[Ints],
-        faulty: Mask,
-        slots_free: Ints,
-    ) -> tuple[Ints, list[tuple[int, int]]]:
-        """int64[nodes]: the number of replicas for each node and, if they were placed one by one, the (node, devices)
-        of each."""
-        one_by_one: list[tuple[int, int]] = []
-        within = self._within(name, spec, needs, levels, one_by_one, slots_free)
-        placed = np.zeros(most.size, dtype=np.int64)
-        for among in self._tiers(spec, most > 0, faulty):
-            left = count - int(placed.sum())
-            if left <= 0:
-                break
-            placed += within(left, np.where(among, most, 0), held + placed)
-        return placed, one_by_one
 
     # groups of nodes, best first
 
@@ -414,6 +392,17 @@ def is_plain(spec: ServiceSpec) -> bool:
     """Whether replicas have no devices and are placed only by free slots."""
     place = spec.placement
     return place.profile in ("", "spread") and not place.affinities and not spec.reservations.gpus
+
+
+def _fill_tiers(best_first: list[Mask], count: int, most: Ints, held: Ints, within: Within) -> Ints:
+    """int64[nodes]: the number of replicas for each node. A tier only gets those that the better ones cannot take."""
+    placed = np.zeros(most.size, dtype=np.int64)
+    for among in best_first:
+        left = count - int(placed.sum())
+        if left <= 0:
+            break
+        placed += within(left, np.where(among, most, 0), held + placed)
+    return placed
 
 
 def _fill_up(order: Ints, count: int, most: Ints) -> Ints:
