@@ -21,7 +21,6 @@ class Handler(Protocol):
 
     def ready(self, events: int) -> None:
         """Called when the socket is ready, or the other side has disconnected."""
-        ...
 
 
 class Socket(Protocol):

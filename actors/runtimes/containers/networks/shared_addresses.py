@@ -151,36 +151,27 @@ class SharedAddresses(Protocol):
 
     def is_ready(self) -> bool:
         """Whether all hosts support networks that span hosts."""
-        ...
 
     def has_others(self) -> bool:
         """Whether there are other hosts, or engines on other machines."""
-        ...
 
     def path_mtu(self) -> int:
         """The size of the largest packets that reach all hosts, at most 1500."""
-        ...
 
     def place_of(self, network: str) -> NetworkPlace | None:
         """Where a network is, by its name in the engines. None: it has no addresses yet, and they were requested."""
-        ...
 
     def needs_ipv6(self) -> bool:
         """Whether encrypted packets travel over IPv6."""
-        ...
 
     def find_host_in(self, subnet: IPv4Network) -> str:
         """Return the address of a host that is in this subnet. Empty if there is none."""
-        ...
 
     def has_room_for(self, network: str) -> bool:
         """Whether this network has addresses in the range, or can get some."""
-        ...
 
     def known(self) -> tuple[str, ...]:
         """The networks that exist here according to the cluster."""
-        ...
 
     def release(self, network: str) -> None:
         """Tell the cluster that this network no longer exists on this host."""
-        ...
