@@ -13,7 +13,20 @@ _COPY_STEPS = 50
 """How many polls of a program find no frame in each round. Together, they take a second."""
 
 
-class SimulatedReader:
+class SimulatedProgram:
+    """A `CopyProgram` that ignores its input, and ends each round at once. Subclasses add what they do."""
+
+    def write(self, data: bytes) -> None:
+        """Do nothing."""
+
+    def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
+        return b".", b""
+
+    def close(self) -> None:
+        """There is nothing to release."""
+
+
+class SimulatedReader(SimulatedProgram):
     """The program that reads a volume in rounds: a `CopyProgram` that takes its time."""
 
     def __init__(self, volume: SimulatedVolume) -> None:
@@ -32,11 +45,8 @@ class SimulatedReader:
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
         return next(self._frames, None)
 
-    def close(self) -> None:
-        """There is nothing to release."""
 
-
-class SimulatedWriter:
+class SimulatedWriter(SimulatedProgram):
     """The program that writes what a `SimulatedReader` has read."""
 
     def __init__(self, volume: SimulatedVolume) -> None:
@@ -47,30 +57,18 @@ class SimulatedWriter:
         self._volume.written_ns = dict(written)
         self._volume.database = database
 
-    def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
-        return b".", b""
 
-    def close(self) -> None:
-        """There is nothing to release."""
-
-
-class SimulatedImageReader:
-    """The program that reads an image, which consists of its ID."""
+class SimulatedImageReader(SimulatedProgram):
+    """The program that reads an image, which consists of its ID, in a single round."""
 
     def __init__(self, id: str) -> None:
         self._frames = iter([*[None] * _COPY_STEPS, (b"d", id.encode()), (b".", b"")])
 
-    def write(self, data: bytes) -> None:
-        """Do nothing, because there is only one round."""
-
     def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
         return next(self._frames, None)
 
-    def close(self) -> None:
-        """There is nothing to release."""
 
-
-class SimulatedImageWriter:
+class SimulatedImageWriter(SimulatedProgram):
     """The program that adds an image to the `images` of an engine."""
 
     def __init__(self, images: dict[str, None]) -> None:
@@ -78,9 +76,3 @@ class SimulatedImageWriter:
 
     def write(self, data: bytes) -> None:
         self._images[data.decode()] = None
-
-    def frame(self, wait_s: float) -> tuple[bytes, bytes] | None:
-        return b".", b""
-
-    def close(self) -> None:
-        """There is nothing to release."""

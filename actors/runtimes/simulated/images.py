@@ -11,7 +11,7 @@ from ...storage.disk_space import Disk
 from ..containers.images.layers import count_shared
 from ..image_uploads import LayerStream
 from ..interface import DesiredReplica, EngineRefused, ImageHere, ImageSurvey, ImageUpload, WantedImage
-from .copies import SimulatedImageReader, SimulatedImageWriter
+from .copies import SimulatedImageReader, SimulatedImageWriter, SimulatedProgram
 from .steps import Step, Steps
 from .volumes import DECLARED_PATH
 
@@ -37,7 +37,7 @@ class SimulatedRegistry:
         return f"{name}@sha256:{len(name):04x}" + (f"{number:04x}" if number else "")
 
 
-class SimulatedUploadWriter:
+class SimulatedUploadWriter(SimulatedProgram):
     """The program that verifies an upload, and then calls `add`."""
 
     def __init__(self, upload: ImageUpload, add: Callable[[ImageUpload], None]) -> None:
@@ -53,9 +53,6 @@ class SimulatedUploadWriter:
         self._stream.check_complete()
         self._add(self._upload)
         return b".", b""
-
-    def close(self) -> None:
-        """There is nothing to release."""
 
 
 class SimulatedImages:

@@ -9,6 +9,7 @@ from ...programs.fence.guard import Guard, Lease
 from ...units import NS_PER_MS
 from ..interface import EngineConflict, EngineRefused, ReplicaKey
 from ..pools import PoolContents
+from .copies import SimulatedProgram
 from .database_data import DatabaseData
 from .volume_store import SimulatedVolumes
 from .volumes import SimulatedVolume
@@ -151,7 +152,7 @@ def _copy_volumes(volumes: _Volumes) -> _Volumes:
     return {name: volume.copy() for name, volume in volumes.items()}
 
 
-class _Program:
+class _Program(SimulatedProgram):
     """A `CopyProgram` that delivers these frames. Before the last one, `finish` gets what was written."""
 
     def __init__(self, frames: list[tuple[bytes, bytes]], finish: Callable[[bytes], None]) -> None:
@@ -167,6 +168,3 @@ class _Program:
             return self._frames.pop(0)
         self._finish(self._written)
         return b".", b""
-
-    def close(self) -> None:
-        """There is nothing to release."""
