@@ -1,4 +1,4 @@
-"""Locks, syncs and replaces files."""
+"""Reads, locks, syncs and replaces files."""
 
 import errno
 import os
@@ -88,6 +88,14 @@ else:
     def allocated_bytes(status: os.stat_result) -> int:
         """Return the space that a file uses on its disk."""
         return status.st_blocks * 512
+
+
+def read_or_empty(file: Path | str) -> str:
+    """Read a text that the system may lack or hide, such as a file in /proc. Empty if it cannot be read."""
+    try:
+        return Path(file).read_text(encoding="utf-8", errors="replace")
+    except OSError:
+        return ""
 
 
 def allocate_space(file: int, size: int, *, keeps_size: bool) -> None:

@@ -9,6 +9,7 @@ from pathlib import Path
 lazy import multiprocessing
 lazy from concurrent.futures import Executor, ProcessPoolExecutor
 
+from .files import read_or_empty
 from .machine import IS_LINUX, IS_WINDOWS
 from .signals import children_ignore_ctrl_c
 
@@ -49,7 +50,7 @@ def _list_free_bytes(root: Path) -> Iterator[float]:
 
 def _list_cgroups(root: Path, controller: str) -> Iterator[Path]:
     """Yield the folders of this process's cgroup and of all above it, in versions 1 and 2."""
-    for line in _read_text(root / "proc/self/cgroup").splitlines():
+    for line in read_or_empty(root / "proc/self/cgroup").splitlines():
         _, controllers, path = line.split(":", 2)
         if not controllers or controller in controllers.split(","):
             top = root / "sys/fs/cgroup" / (controllers and controller)
@@ -63,14 +64,7 @@ def _read_field(file: Path, name: str, default: float) -> float:
 
 
 def _read_words(*files: Path) -> list[str]:
-    return [word for file in files for word in _read_text(file).split()]
-
-
-def _read_text(file: Path) -> str:
-    try:
-        return file.read_text(encoding="utf-8", errors="replace")
-    except OSError:
-        return ""
+    return [word for file in files for word in read_or_empty(file).split()]
 
 
 @contextmanager

@@ -23,6 +23,7 @@ from .containers.networks.spanning_networks import SpanningNetworks
 from .containers.stack_resources import StackResources
 from .containers.volumes.anonymous import remove_slot_volumes
 from .interface import EngineConflict, EngineRefused, Kind
+from .process_table import list_by_variable
 from .processes.launch_spec import MARK
 
 GRACE_S = 10.0
@@ -43,15 +44,6 @@ class Leftover(msgspec.Struct, frozen=True, kw_only=True):
 
 def left_processes() -> tuple[Leftover, ...]:
     """List all replicas that run as processes on this machine, as far as this user can see them."""
-    by_owner: dict[str, list[str]] = {}
-    for pid in filter(str.isdigit, os.listdir("/proc") if os.path.isdir("/proc") else ()):
-        try:
-            environment = Path(f"/proc/{pid}/environ").read_bytes().split(b"\0")
-        except OSError:
-            continue  # The process has ended, or belongs to another user.
-        for variable in environment:
-            if variable.startswith(f"{MARK}=".encode()):
-                by_owner.setdefault(variable.partition(b"=")[2].decode("utf-8", "replace"), []).append(pid)
     return tuple(
         Leftover(
             home=home,
@@ -59,9 +51,9 @@ def left_processes() -> tuple[Leftover, ...]:
             kind="process",
             name=name,
             state="running",
-            ids=tuple(pids),
+            ids=tuple(map(str, pids)),
         )
-        for mark, pids in sorted(by_owner.items())
+        for mark, pids in sorted(list_by_variable(MARK).items())
         for home, name, folder in [mark.split(" ", 2)]
     )
 
@@ -79,10 +71,8 @@ def remove_processes(leftovers: Sequence[Leftover]) -> None:
             for pid in leftover.ids
         ]
         for pid in pids:
-            try:
+            with suppress(ProcessLookupError):
                 os.kill(pid, number)
-            except ProcessLookupError:
-                pass
         return bool(pids)
 
     if send(signal.SIGTERM) and not _soon(lambda: not send(0), GRACE_S):

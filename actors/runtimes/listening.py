@@ -37,7 +37,7 @@ def has_reachable_socket(process: Path) -> bool:
             rows = [line.split() for line in lines][1:]
             bound = [_read_socket(row[1]) for row in rows if row[3] == _UNCONNECTED]
             sockets += [(address, port) for address, port in bound if port < _FIRST_EPHEMERAL_PORT]
-    return any(not _is_loopback(address) for address, _ in sockets)
+    return has_outside_port(sockets)
 
 
 def has_socket_in(process: Path, folders: Iterable[str]) -> bool:
@@ -60,11 +60,8 @@ def sockets_of(process: Path) -> list[Socket]:
     read."""
     sockets: list[Socket] = []
     for name in ("tcp", "tcp6"):
-        try:
-            with (process / "net" / name).open(encoding="ascii") as lines:
-                sockets += _listening(lines)
-        except OSError:
-            continue
+        with suppress(OSError), (process / "net" / name).open(encoding="ascii") as lines:
+            sockets += _listening(lines)
     return [socket for socket in dict.fromkeys(sockets) if socket[0] != _ENGINE_DNS]
 
 

@@ -5,6 +5,7 @@ import time
 from pathlib import Path
 from typing import NamedTuple
 
+from ..portable.files import read_or_empty
 from ..storage.disk_space import Disk, disk_of
 from .interface import MachineUsage
 
@@ -59,15 +60,10 @@ class MachineMeter:
 
     def _ticks(self) -> _Ticks | None:
         # user, nice, system, idle, iowait, irq, softirq, steal. The time of guests follows, but is a part of these.
-        ticks = [int(word) for line in self._lines("stat")[:1] for word in line.split()[1:9]]
+        first_line = read_or_empty(self._proc / "stat").partition("\n")[0]
+        ticks = [int(word) for word in first_line.split()[1:9]]
         return _Ticks(time.monotonic(), sum(ticks) - sum(ticks[3:5]), sum(ticks)) if ticks else None
 
     def _memory_mib(self) -> dict[str, int]:
-        rows = [line.split() for line in self._lines("meminfo")]
+        rows = [line.split() for line in read_or_empty(self._proc / "meminfo").splitlines()]
         return {row[0].removesuffix(":"): int(row[1]) // 1024 for row in rows if row[2:] == ["kB"]}
-
-    def _lines(self, name: str) -> list[str]:
-        try:
-            return (self._proc / name).read_text(encoding="ascii").splitlines()
-        except OSError:
-            return []

@@ -150,18 +150,17 @@ def session_members(session: int) -> list[int]:
     return [pid for pid, fields in _everything() if int(fields[3]) == session]
 
 
-def with_variable(name: str, value: str) -> list[int]:
-    """List the processes that have this variable in their environment, as far as this user can see them."""
-    if not _PROC.is_dir():
-        return []
-    wanted = f"{name}={value}".encode()
-    pids = []
-    for pid in os.listdir(_PROC):
-        if pid.isdigit():
-            with suppress(OSError):  # The process has ended, or belongs to another user.
-                if wanted in Path(f"/proc/{pid}/environ").read_bytes().split(b"\0"):
-                    pids.append(int(pid))
-    return pids
+def list_by_variable(name: str) -> dict[str, list[int]]:
+    """Group the processes that have this variable in their environment by its value, as far as this user can see
+    them."""
+    prefix = f"{name}=".encode()
+    by_value: dict[str, list[int]] = {}
+    for pid in filter(str.isdigit, os.listdir(_PROC) if _PROC.is_dir() else ()):
+        with suppress(OSError):  # The process has ended, or belongs to another user.
+            for variable in (_PROC / pid / "environ").read_bytes().split(b"\0"):
+                if variable.startswith(prefix):
+                    by_value.setdefault(variable.removeprefix(prefix).decode("utf-8", "replace"), []).append(int(pid))
+    return by_value
 
 
 def _everything(folder: str = ".") -> Iterator[tuple[int, list[str]]]:

@@ -3,8 +3,10 @@
 from collections.abc import Iterable
 from pathlib import Path
 
+from ...portable.files import read_or_empty
+from ...storage.disk_space import MIB
+
 MEMINFO = Path("/proc/meminfo")
-_MIB = 1024 * 1024
 
 
 def read_used_mib(group: Path) -> int:
@@ -13,7 +15,7 @@ def read_used_mib(group: Path) -> int:
     names = "active_file", "inactive_file", "slab_reclaimable"
     cache = sum(stat.get(f"total_{name}", stat.get(name, 0)) for name in names)
     used = _read_number(group, "memory.current", "memory.usage_in_bytes") or 0
-    return max(0, used - cache) // _MIB
+    return max(0, used - cache) // MIB
 
 
 def read_free_mib(containers: Iterable[Path], meminfo: Path = MEMINFO) -> int | None:
@@ -24,22 +26,15 @@ def read_free_mib(containers: Iterable[Path], meminfo: Path = MEMINFO) -> int | 
     for group in dict.fromkeys([parent for container in containers for parent in container.parents]):
         limit = _read_number(group, "memory.max", "memory.limit_in_bytes")
         if limit is not None:
-            free.append(max(0, limit // _MIB - read_used_mib(group)))
+            free.append(max(0, limit // MIB - read_used_mib(group)))
     return min(free, default=None)
 
 
 def _read_number(group: Path, *names: str) -> int | None:
-    texts = [_read_text(group / name).strip() for name in names]
+    texts = [read_or_empty(group / name).strip() for name in names]
     return next((int(text) for text in texts if text.isdecimal()), None)
 
 
 def _read_fields(file: Path) -> dict[str, int]:
-    rows = [line.split() for line in _read_text(file).splitlines()]
+    rows = [line.split() for line in read_or_empty(file).splitlines()]
     return {row[0]: int(row[1]) for row in rows if len(row) > 1 and row[1].isdecimal()}
-
-
-def _read_text(file: Path) -> str:
-    try:
-        return file.read_text(encoding="utf-8")
-    except OSError:
-        return ""

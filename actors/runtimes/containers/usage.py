@@ -8,6 +8,7 @@ from typing import Any
 import msgspec
 
 from ...causes.memory import OutOfMemory
+from ...portable.files import read_or_empty
 from ..interface import MemoryUse, ReplicaUsage
 from .client.api import EngineApi, EngineFailure, refusing
 from .memory import read_free_mib, read_used_mib
@@ -86,10 +87,7 @@ class ContainerUsage:
 def _groups_of(id: str, pid: int) -> dict[str, Path]:
     """Return the container's cgroups by controller. In cgroup v2, the controller's name is empty. The result is empty
     if they cannot be read here."""
-    try:
-        lines = Path(f"/proc/{pid}/cgroup").read_text(encoding="utf-8").splitlines()
-    except OSError:
-        return {}
+    lines = read_or_empty(f"/proc/{pid}/cgroup").splitlines()
     groups = {controller: _CGROUPS / controller / group for controller, group in _names_of(id, lines).items()}
     of_cpu = groups.get("cpuacct") or groups.get("")
     return groups if of_cpu and of_cpu.is_dir() else {}

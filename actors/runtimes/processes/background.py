@@ -5,12 +5,12 @@ import signal
 import subprocess
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
-from pathlib import Path
 
+from ...portable.files import read_or_empty
 from ..interface import EngineRefused
 from ..oom_scores import unprotected
 from ..process_table import session_members
-from ..restic.commands import Result
+from ..restic.commands import Result, count_transferred
 
 _STOP_S = 3.0
 # The pipe closes when this program ends, however that happens. restic removes its lock after SIGINT.
@@ -79,12 +79,8 @@ class BackgroundCommand:
         return self._process.poll() is not None
 
     def transferred(self) -> int | None:
-        total = 0
-        for pid in session_members(self._process.pid):
-            with suppress(OSError):
-                lines = Path(f"/proc/{pid}/io").read_text(encoding="ascii").splitlines()
-                total += sum(int(line.split()[1]) for line in lines if line.startswith(("rchar:", "wchar:")))
-        return total or None
+        counters = [read_or_empty(f"/proc/{pid}/io") for pid in session_members(self._process.pid)]
+        return count_transferred("".join(counters))
 
     def _release(self) -> None:
         """Let the watcher end without doing anything."""

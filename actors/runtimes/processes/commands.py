@@ -21,7 +21,7 @@ from ...messages import ChannelTarget
 from ...programs import launcher
 from ..channels.transfer import CannotRun, FileStream, Outputs, standard_error, standard_output
 from ..oom_scores import unprotected
-from ..process_table import session_members, with_variable
+from ..process_table import list_by_variable, session_members
 from ..reasons import signal_number
 from .launch_spec import MARK, Launch
 from .own_hosts import with_hosts
@@ -142,7 +142,7 @@ class ProcessCommand:
 
 def kill_marked(mark: str) -> None:
     """Kill the commands of a replica that has ended, including any that a killed server has left."""
-    for pid in with_variable(MARK, mark):
+    for pid in list_by_variable(MARK).get(mark, ()):
         with suppress(ProcessLookupError, PermissionError):
             os.kill(pid, signals.SIGKILL)
 

@@ -38,6 +38,11 @@ class Command(Protocol):
         """Return how many bytes it has read and written, or None if that is not known."""
 
 
+def count_transferred(counters: str) -> int | None:
+    """Return `Command.transferred` for the processes with these contents of `/proc/PID/io`."""
+    return sum(int(line.split()[1]) for line in counters.splitlines() if line.startswith(("rchar:", "wchar:"))) or None
+
+
 class Place(Protocol):
     """Where the commands of one job run, all with the variables of `repository.environment`, $PYTHON, and
     $SCRATCH, a private directory on a disk."""

@@ -5,12 +5,12 @@ import os
 import re
 from collections.abc import Mapping
 from hashlib import sha256
-from ipaddress import ip_address
 from pathlib import Path
 from urllib.parse import parse_qs, urlsplit
 
 import msgspec
 
+from ....problems.loopback import is_loopback
 from ...interface import EngineRefused
 
 _PORT = 2375
@@ -117,7 +117,4 @@ def _checked(address: EngineAddress, *, allow_insecure: bool) -> EngineAddress:
 
 
 def _is_loopback(host: str) -> bool:
-    try:
-        return ip_address(host).is_loopback
-    except ValueError:
-        return host == "localhost"
+    return host == "localhost" or is_loopback(host)

@@ -3,8 +3,8 @@
 import os
 import signal
 from contextlib import suppress
-from pathlib import Path
 
+from ....portable.files import read_or_empty
 from ...process_table import session_members
 from ..client.api import EngineApi, EngineFailure
 from .exit_codes import poll_command
@@ -38,7 +38,7 @@ def _wait_for_pid(api: EngineApi, exec_id: str) -> int:
 def _send(container: str, pid: int, number: int) -> bool:
     """Signal the container's processes in the session of `pid`, and return whether that worked for any. If the engine
     runs on another machine, `pid` belongs to an unrelated process here."""
-    members = [member for member in session_members(pid) if container in _cgroup(member)]
+    members = [member for member in session_members(pid) if container in read_or_empty(f"/proc/{member}/cgroup")]
     try:
         for member in members:
             with suppress(ProcessLookupError):
@@ -46,10 +46,3 @@ def _send(container: str, pid: int, number: int) -> bool:
     except PermissionError:  # This program may use the engine without being root.
         return False
     return bool(members)
-
-
-def _cgroup(pid: int) -> str:
-    try:
-        return Path(f"/proc/{pid}/cgroup").read_text(encoding="utf-8")
-    except OSError:
-        return ""

@@ -2,9 +2,9 @@
 
 import os
 import shutil
-from contextlib import suppress
 from pathlib import Path
 
+from ....portable.files import read_or_empty
 from ...resource_names import name_on_engine
 from ..client.api import EngineApi, version_numbers
 
@@ -38,6 +38,4 @@ def _has_module(name: str, release: str) -> bool:
     """Check whether the kernel has a module, or can load it."""
     if Path("/sys/module", name).exists() or Path("/sys/fs", name).exists():
         return True
-    with suppress(OSError):
-        return f"/{name}.ko".encode() in Path("/lib/modules", release, "modules.dep").read_bytes()
-    return False
+    return f"/{name}.ko" in read_or_empty(f"/lib/modules/{release}/modules.dep")

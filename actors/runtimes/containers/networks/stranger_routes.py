@@ -8,10 +8,10 @@ import socket
 import sys
 import time
 from collections.abc import Callable, Mapping, Sequence
-from contextlib import suppress
-from pathlib import Path
 from typing import Any
 
+from ....portable.files import read_or_empty
+from ....portable.ip_addresses import source_address
 from ....programs.proxy.agreed import PROVIDE_STRANGER, STRANGER
 from ...interface import EngineAway, EngineRefused
 from ..client.api import EngineApi, refusing
@@ -24,7 +24,6 @@ Row = Mapping[str, Any]
 
 RETRY_S = 10.0
 _HELPER_LABEL = "raftyard.stranger-routes"
-_DISCARD_PORT = 9
 _KEEP_SOURCE = f"""
     table ip raftyard_strangers
     delete table ip raftyard_strangers
@@ -132,9 +131,9 @@ class StrangerRoutes:
     def _route_container(self, row: Row) -> None:
         with refusing(self._api):
             address = self._address_of(row)
-        gateway = _find_source(address) if address and not address.startswith("127.") else ""
+        gateway = source_address(address) if address and not address.startswith("127.") else ""
         state = inspect_state(self._api, row["Id"]) if gateway else None
-        if state is not None and needs_route(_read_routes(state["Pid"]), gateway):
+        if state is not None and needs_route(read_or_empty(f"/proc/{state['Pid']}/net/route"), gateway):
             self._run_helper(["ip", "route", "replace", STRANGER, "via", gateway], network=f"container:{row['Id']}")
 
     def _run_helper(self, command: list[str], *, network: str) -> None:
@@ -164,17 +163,3 @@ def _identify_run(row: Row) -> tuple[str, ...]:
     endpoints, and Podman new hardware addresses."""
     networks = row["NetworkSettings"]["Networks"].values()
     return row["Id"], *[f"{network.get('EndpointID')} {network.get('MacAddress')}" for network in networks]
-
-
-def _find_source(address: str) -> str:
-    """Return this machine's address in the network of a container, or an empty string if it has none. Sends nothing."""
-    with suppress(OSError), socket.socket(socket.AF_INET, socket.SOCK_DGRAM) as probe:
-        probe.connect((address, _DISCARD_PORT))
-        return str(probe.getsockname()[0])
-    return ""
-
-
-def _read_routes(process: int) -> str:
-    with suppress(OSError):
-        return Path(f"/proc/{process}/net/route").read_text(encoding="utf-8")
-    return ""

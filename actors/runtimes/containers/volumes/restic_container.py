@@ -8,7 +8,7 @@ from typing import Any
 
 from ....state.specs.directories import is_directory
 from ...interface import BackupTask
-from ...restic.commands import TRANSFER
+from ...restic.commands import TRANSFER, count_transferred
 from ...restic.nested import NESTED, NestedVolume
 from ...restic.repository import environment
 from ..attached_program import PYTHON
@@ -113,8 +113,7 @@ class ResticCommand(BackgroundCommand):
         return errors
 
     def transferred(self) -> int | None:
-        counts = self._shell("cat /proc/[0-9]*/io 2>/dev/null").splitlines()
-        return sum(int(line.split()[1]) for line in counts if line.startswith(("rchar:", "wchar:"))) or None
+        return count_transferred(self._shell("cat /proc/[0-9]*/io 2>/dev/null"))
 
     def _shell(self, script: str) -> str:
         result = BackgroundCommand(self.api, self.container, ("sh", "-c", script), {}).wait(10 * _STOP_S)
