@@ -80,6 +80,12 @@ def _open_process(pid: int) -> Iterator[int | None]:
             os.close(descriptor)
 
 
+def signal_group(group: int, number: int) -> None:
+    """Send a signal to a process group, unless it has ended."""
+    with suppress(ProcessLookupError):
+        os.killpg(group, number)
+
+
 class GroupUsage(msgspec.Struct, frozen=True):
     """The combined usage of a group's processes."""
 

@@ -9,7 +9,7 @@ from contextlib import suppress
 from ...portable.files import read_or_empty
 from ..interface import EngineRefused
 from ..oom_scores import unprotected
-from ..process_table import session_members
+from ..process_table import session_members, signal_group
 from ..restic.commands import Result, count_transferred
 
 _STOP_S = 3.0
@@ -61,8 +61,7 @@ class BackgroundCommand:
 
     def stop(self) -> str:
         errors = self.errors
-        with suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGINT)
+        signal_group(self._process.pid, signal.SIGINT)
         with suppress(subprocess.TimeoutExpired):
             self._process.wait(_STOP_S)
         self.kill()
@@ -72,8 +71,7 @@ class BackgroundCommand:
 
     def kill(self) -> None:
         """End the command at once. Any thread may call this."""
-        with suppress(ProcessLookupError):
-            os.killpg(self._process.pid, signal.SIGKILL)
+        signal_group(self._process.pid, signal.SIGKILL)
 
     def has_ended(self) -> bool:
         return self._process.poll() is not None

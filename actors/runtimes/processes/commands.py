@@ -10,8 +10,9 @@ import subprocess
 import sys
 import termios
 import time
-from collections.abc import Mapping
+from collections.abc import Callable
 from contextlib import suppress
+from functools import partial
 from tempfile import TemporaryFile
 from typing import IO
 
@@ -34,6 +35,8 @@ _ON_TERMINAL = ': <"$0"; exec "$@"'
 """A script that makes a terminal the command's controlling terminal, so that keys such as Ctrl-C send it signals. The
 first terminal that a session leader opens becomes its controlling terminal."""
 
+type _Start = Callable[..., subprocess.Popen[bytes]]
+
 
 class ProcessCommand:
     """An `End` for Transfer."""
@@ -53,51 +56,27 @@ class ProcessCommand:
                 argv = (sys.executable, "-I", "-S", launcher.__file__, f"/dev/fd/{described.fileno()}")
                 env, cwd = {"PATH": os.defpath}, "/"
             argv = unprotected(with_hosts(launch.hosts, argv))
+            start: _Start = partial(subprocess.Popen, cwd=cwd, env=env, start_new_session=True, pass_fds=descriptors)
             if target.tty:
-                self._start_on_terminal(argv, env, cwd, descriptors, target)
+                self._start_on_terminal(start, argv, target)
             else:
-                self._start(argv, env, cwd, descriptors, has_input=target.stdin)
+                self._start_with_pipes(start, argv, target)
 
-    def _start(
-        self, argv: tuple[str, ...], env: Mapping[str, str], cwd: str, descriptors: list[int], *, has_input: bool
-    ) -> None:
-        self._process = subprocess.Popen(
-            argv,
-            cwd=cwd,
-            env=env,
-            stdin=subprocess.PIPE if has_input else subprocess.DEVNULL,
-            stdout=subprocess.PIPE,
-            stderr=subprocess.PIPE,
-            start_new_session=True,
-            pass_fds=descriptors,
-        )
+    def _start_with_pipes(self, start: _Start, argv: tuple[str, ...], target: ChannelTarget) -> None:
+        stdin = subprocess.PIPE if target.stdin else subprocess.DEVNULL
+        self._process = start(argv, stdin=stdin, stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         output, errors = _stream(self._process.stdout), _stream(self._process.stderr)
         assert output is not None and errors is not None
         self.input = _stream(self._process.stdin)
         self.outputs = (output, standard_output), (errors, standard_error)
         self._streams = [output, errors, *([self.input] if self.input else [])]
 
-    def _start_on_terminal(
-        self,
-        argv: tuple[str, ...],
-        env: Mapping[str, str],
-        cwd: str,
-        descriptors: list[int],
-        target: ChannelTarget,
-    ) -> None:
+    def _start_on_terminal(self, start: _Start, argv: tuple[str, ...], target: ChannelTarget) -> None:
         self._terminal, other = pty.openpty()
         try:
             self.resize(target.rows, target.columns)
-            self._process = subprocess.Popen(
-                ["/bin/sh", "-c", _ON_TERMINAL, os.ttyname(other), *argv],
-                cwd=cwd,
-                env=env,
-                start_new_session=True,
-                pass_fds=descriptors,
-                stdin=other,
-                stdout=other,
-                stderr=other,
-            )
+            on_terminal = ["/bin/sh", "-c", _ON_TERMINAL, os.ttyname(other), *argv]
+            self._process = start(on_terminal, stdin=other, stdout=other, stderr=other)
         except BaseException:
             os.close(self._terminal)
             raise

@@ -54,28 +54,18 @@ class SlotFolder(SlotData, frozen=True, kw_only=True):
     path: str
 
 
-_CONTAINERS_ONLY: dict[str, object] = {
-    "privileged": False,
-    "cap_add": (),
-    "cap_drop": (),
-    "devices": (),
-    "security_opt": (),
-    "sysctls": {},
-    "read_only": False,
-    "tty": False,
-    "stdin_open": False,
-    "hostname": "",
-    "extra_hosts": (),
-    "dns": (),
-    "shm_size_mib": 0,
-}
+_CONTAINERS_ONLY = (
+    *("privileged", "cap_add", "cap_drop", "devices", "security_opt", "sysctls", "read_only", "tty", "stdin_open"),
+    *("hostname", "extra_hosts", "dns", "shm_size_mib"),
+)
+"""The settings that a process cannot have. All of them are empty by default."""
 _OPTIONS_OF_PROCESSES = ("unset_env", "endpoint_mode", "device_requests", "check_times", "pull_interval_s")
 """The engine options that processes apply, or that concern an image, which they do not have."""
 
 
 def refuse_what_needs_a_container(spec: ServiceSpec) -> None:
     """Raise EngineRefused for settings that processes do not support, but that the service depends on."""
-    unmet = [name for name, default in _CONTAINERS_ONLY.items() if getattr(spec, name) != default]
+    unmet = [name for name in _CONTAINERS_ONLY if getattr(spec, name)]
     unmet += [name for name in msgspec.to_builtins(spec.engine_options) if name not in _OPTIONS_OF_PROCESSES]
     unmet += ["network_mode: none"] if spec.network_mode == "none" else []
     unmet += [f"a tmpfs at {mount.target}" for mount in spec.volumes if mount.type == "tmpfs"]

@@ -16,6 +16,7 @@ from threading import Lock
 from ...state.values.volume_backups import Snapshot
 from ...storage.durable_files import replace_file
 from ..interface import BackupTask, EngineConflict, EngineRefused
+from ..process_table import signal_group
 from ..restic import jobs
 from ..restic.host_memory import HostMemory
 from ..restic.local_copy import NoLocalCopy
@@ -70,8 +71,7 @@ class VolumeBackups:
             replace_file(self._paused, " ".join(map(str, groups)).encode())
             try:
                 for group in groups:
-                    with suppress(ProcessLookupError):
-                        os.killpg(group, signal.SIGSTOP)
+                    signal_group(group, signal.SIGSTOP)
                 yield
                 if not {*list_groups()} <= {*groups}:
                     raise EngineConflict("a replica with the volume has started during the pause")
@@ -89,8 +89,7 @@ class VolumeBackups:
     def _continue(self) -> None:
         with suppress(FileNotFoundError):
             for group in self._paused.read_text().split():
-                with suppress(ProcessLookupError):
-                    os.killpg(int(group), signal.SIGCONT)
+                signal_group(int(group), signal.SIGCONT)
             self._paused.unlink()
 
 
