@@ -1,13 +1,12 @@
 """Where the secrets and configs of a container go, and the archives that bring them there. Pure."""
 
-import io
 import posixpath
-import tarfile
 
 from ...state.specs.containers import MountedFile
 from ...state.specs.service import ServiceSpec
 from ..interface import EngineRefused
 from ..resource_names import content_of
+from .tar_archives import TarEntry, pack_tar
 
 
 def files_inside_mounts(spec: ServiceSpec) -> tuple[MountedFile, ...]:
@@ -74,11 +73,8 @@ def archive_of(spec: ServiceSpec) -> list[tuple[str, bytes]]:
 
 def tar_of_files(place: str, files: list[MountedFile]) -> bytes:
     """Pack files for extraction in the directory `place`."""
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w") as archive:
-        for file in files:
-            content = content_of(file)
-            entry = tarfile.TarInfo(posixpath.relpath(posixpath.normpath(file.target), place))
-            entry.size, entry.mode, entry.uid, entry.gid = len(content), file.mode, file.uid, file.gid
-            archive.addfile(entry, io.BytesIO(content))
-    return buffer.getvalue()
+    entries = []
+    for file in files:
+        name = posixpath.relpath(posixpath.normpath(file.target), place)
+        entries.append(TarEntry(name, content_of(file), file.mode, file.uid, file.gid))
+    return pack_tar(entries)

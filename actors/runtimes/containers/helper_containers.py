@@ -3,7 +3,6 @@
 They have none of the labels of replicas, so each kind needs a label of its own, with which its leftovers are found.
 """
 
-import io
 import os
 import sys
 import tarfile
@@ -15,6 +14,7 @@ from threading import Lock
 from typing import Any, NamedTuple
 
 from .client.api import EngineApi, EngineFailure
+from .tar_archives import TarEntry, pack_tar
 
 IMAGE = "raftyard-program:1"
 _SYSTEM = ("bin", "lib", "lib64", "sbin")
@@ -24,20 +24,11 @@ _TRIES, _AGAIN_S = 20, 0.1
 def _image() -> bytes:
     """Build the helper image as a tar archive. It only contains directories, and this machine's usual links into
     /usr."""
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w") as archive:
-        for name in ("data", "dev", "etc", "proc", "raftyard", "run", "sys", "tmp", "usr", "var"):
-            entry = tarfile.TarInfo(name)
-            entry.type, entry.mode = tarfile.DIRTYPE, 0o755
-            archive.addfile(entry)
-        for name in _SYSTEM:
-            entry = tarfile.TarInfo(name)
-            entry.type, entry.linkname = tarfile.SYMTYPE, f"usr/{name}"
-            archive.addfile(entry)
-        entry = tarfile.TarInfo("var/run")
-        entry.type, entry.linkname = tarfile.SYMTYPE, "../run"
-        archive.addfile(entry)
-    return buffer.getvalue()
+    folders = ("data", "dev", "etc", "proc", "raftyard", "run", "sys", "tmp", "usr", "var")
+    links = {name: f"usr/{name}" for name in _SYSTEM} | {"var/run": "../run"}
+    entries = [TarEntry(name, mode=0o755, type=tarfile.DIRTYPE) for name in folders]
+    entries += [TarEntry(name, type=tarfile.SYMTYPE, linkname=target) for name, target in links.items()]
+    return pack_tar(entries)
 
 
 def ensure_image(client: Any) -> None:

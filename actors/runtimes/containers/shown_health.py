@@ -4,10 +4,8 @@ Docker's check runs a file in the container, which is either a program that succ
 shell, so that program is Docker's own `docker-init`, which needs no libraries.
 """
 
-import io
 import os
 import shutil
-import tarfile
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any, Literal
@@ -15,6 +13,7 @@ from typing import Any, Literal
 from ..interface import EngineRefused
 from .client.api import EngineApi, refusing
 from .labels import LABEL
+from .tar_archives import TarEntry, pack_tar
 
 SHOWS_HEALTH = f"{LABEL}shows-health"
 _FOLDER, _FILE = "/.raftyard", "healthy"
@@ -54,13 +53,8 @@ def show_health(api: EngineApi, id: str, is_healthy: bool) -> None:
         raise EngineRefused(f"docker-init cannot be read: {error.strerror}") from error
     with refusing(api) as client:
         place = _FOLDER if client.inspect_container(id)["HostConfig"].get("ReadonlyRootfs") else "/"
-        entry = tarfile.TarInfo(os.path.relpath(f"{_FOLDER}/{_FILE}", place))
-        entry.size = len(program)
-        entry.mode = 0o555 if is_healthy else 0o444
-        buffer = io.BytesIO()
-        with tarfile.open(fileobj=buffer, mode="w") as archive:
-            archive.addfile(entry, io.BytesIO(program))
-        client.put_archive(id, place, buffer.getvalue())
+        entry = TarEntry(os.path.relpath(f"{_FOLDER}/{_FILE}", place), program, mode=0o555 if is_healthy else 0o444)
+        client.put_archive(id, place, pack_tar([entry]))
 
 
 def read_engine_health(row: Mapping[str, Any]) -> Literal["", "passing", "failing"]:

@@ -9,13 +9,11 @@ DATA/.runtimes/connector/
 An engine on another machine has the first three in a volume instead.
 """
 
-import io
 import json
 import os
 import shutil
 import subprocess
 import sys
-import tarfile
 import time
 from collections.abc import Mapping
 from contextlib import suppress
@@ -37,6 +35,7 @@ from ..client.detached_call import DetachedCall
 from ..client.hanging_calls import CallHangs
 from ..helper_containers import HelperContainers, ensure_image
 from ..logs.last_line import read_last_line
+from ..tar_archives import TarEntry, pack_tar
 from . import connector_request
 from .connector_checks import ConnectorPulse, run_inside
 from .connector_request import ADDRESSES, FOLDER, LABEL, RANKS, SERVICE_RANKS, program_of
@@ -187,7 +186,7 @@ class ConnectorContainer:
         """Put these files into the folder of the connector with this name or ID."""
         if self._api.is_remote:
             with self._api.client() as client:
-                client.put_archive(connector, FOLDER, _archive(files))
+                client.put_archive(connector, FOLDER, pack_tar(TarEntry(name, data) for name, data in files.items()))
             return
         for name, data in files.items():
             replace_file(self._folder / name, data, mode=PUBLIC)
@@ -385,13 +384,3 @@ def _compile(folder: Path) -> None:
     using an extra megabyte. It also works without bytecode."""
     with suppress(OSError):
         subprocess.run([sys.executable, "-I", "-S", "-m", "compileall", str(folder)], capture_output=True, check=False)
-
-
-def _archive(files: Mapping[str, bytes]) -> bytes:
-    buffer = io.BytesIO()
-    with tarfile.open(fileobj=buffer, mode="w") as archive:
-        for name, data in files.items():
-            entry = tarfile.TarInfo(name)
-            entry.size = len(data)
-            archive.addfile(entry, io.BytesIO(data))
-    return buffer.getvalue()

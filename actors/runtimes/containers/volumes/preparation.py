@@ -1,6 +1,5 @@
 """Writes to volumes before a container has them, through helper containers."""
 
-import io
 import tarfile
 from collections.abc import Iterator
 from contextlib import contextmanager, suppress
@@ -15,6 +14,7 @@ from ...interface import DesiredReplica, EngineRefused
 from ..client.api import EngineApi, EngineFailure
 from ..container_files import files_inside_mounts, tar_of_files
 from ..helper_containers import HelperContainers, machine_program
+from ..tar_archives import TarEntry, pack_tar
 from ..volume_mount import volume_mount
 from .host_paths import HostPaths
 
@@ -45,15 +45,9 @@ class VolumePreparation:
             if code:
                 raise EngineRefused(f"the volume {volume} cannot get its owner: {output.strip()}")
             return
-        entry, buffer = tarfile.TarInfo("data"), io.BytesIO()
-        entry.type, entry.uid, entry.gid, entry.mode = tarfile.DIRTYPE, owner.uid, owner.gid, owner.mode
-        with tarfile.open(fileobj=buffer, mode="w") as archive:
-            archive.addfile(entry)
-        with (
-            self._helper({"HostConfig": {"Binds": [f"{volume}:/data"]}}) as helper,
-            self._api.client() as client,
-        ):
-            client.put_archive(helper, "/", buffer.getvalue())
+        entry = TarEntry("data", mode=owner.mode, uid=owner.uid, gid=owner.gid, type=tarfile.DIRTYPE)
+        with self._helper({"HostConfig": {"Binds": [f"{volume}:/data"]}}) as helper, self._api.client() as client:
+            client.put_archive(helper, "/", pack_tar([entry]))
 
     def fill_volumes(self, replica: DesiredReplica) -> None:
         """Fill the empty volumes of a replica from its `volume_image`. Docker does so when it creates a container."""
