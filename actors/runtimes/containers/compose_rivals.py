@@ -16,10 +16,10 @@ from .compose_containers import ComposeContainer, project_filter, read_compose_c
 from .container_list import list_exposed_ports
 from .labels import LABEL
 from .networks.local_replicas import NAMES, ReplicaNames
+from .stale_rows import Row
 
 STARTS_WITHIN_S = 30.0
 """A container that Compose has created and not started for this long is left over."""
-Row = Mapping[str, Any]
 
 
 class ComposeRivals:

@@ -10,6 +10,7 @@ from ... import standbys
 from ...standbys.driver import DRIVER, VOLUME_VARIABLE, volume_target
 from ...state.specs.containers import Healthcheck, MountedFile
 from ..interface import DesiredReplica
+from .images.names import read_words
 from .networks.local_replicas import MEMBER
 
 STOP_S = 30.0
@@ -22,8 +23,8 @@ def as_member(wanted: DesiredReplica, image: Mapping[str, Any]) -> DesiredReplic
     `image` is the configuration of its image. As for any container, an entrypoint in the spec also replaces the command
     of the image."""
     spec = wanted.spec
-    entrypoint = _words(image.get("Entrypoint")) if spec.entrypoint is None else spec.entrypoint
-    command = spec.command or (_words(image.get("Cmd")) if spec.entrypoint is None else ())
+    entrypoint = read_words(image.get("Entrypoint")) if spec.entrypoint is None else spec.entrypoint
+    command = spec.command or (read_words(image.get("Cmd")) if spec.entrypoint is None else ())
     driver = MountedFile(target=DRIVER, content=driver_script())
     member = replace(
         spec,
@@ -43,11 +44,6 @@ def driver_script() -> str:
     """Join the parts of the driver."""
     parts = [part for part in files(standbys).joinpath("postgres").iterdir() if part.name.endswith(".sh")]
     return "\n".join([part.read_text("utf-8") for part in sorted(parts, key=lambda part: part.name)])
-
-
-def _words(given: str | list[str] | None) -> tuple[str, ...]:
-    """Return an entrypoint or a command as a tuple. Podman reports a single word as a string."""
-    return (given,) if isinstance(given, str) else tuple(given or ())
 
 
 def member_address(row: Mapping[str, Any]) -> str:

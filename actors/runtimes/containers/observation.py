@@ -17,10 +17,11 @@ from .container_list import list_exposed_ports
 from .engine_stops import has_started, started_before
 from .labels import LABEL
 from .members import member_address
-from .networks.local_replicas import MEMBER, Row
+from .networks.local_replicas import MEMBER
 from .networks.spanning_networks import SpanningNetworks
 from .shown_health import SHOWS_HEALTH, read_engine_health
 from .stack_resources import StackResources
+from .stale_rows import Row
 
 
 class Progress(NamedTuple):

@@ -8,6 +8,7 @@ from collections.abc import Container, Mapping
 from typing import Any
 
 Row = Mapping[str, Any]
+"""A container, as the engine lists it."""
 
 
 def may_be_stale(row: Row, ended: Container[str]) -> bool:

@@ -1,4 +1,4 @@
-"""Asks the engine about one container, which may no longer exist."""
+"""Asks the engine about one container or volume, which may no longer exist."""
 
 from typing import Any
 
@@ -24,3 +24,14 @@ def inspect_details(api: EngineApi, id: str, *, is_brief: bool = False) -> dict[
         if failure.status == 404:
             return None
         raise EngineRefused(str(failure)) from failure
+
+
+def inspect_volume(api: EngineApi, name: str) -> dict[str, Any] | None:
+    """Return what the engine says about a volume, or None if it does not exist. Raises EngineFailure."""
+    try:
+        with api.client() as client:
+            return dict(client.inspect_volume(name))
+    except EngineFailure as failure:
+        if failure.status != 404:
+            raise
+        return None

@@ -13,6 +13,7 @@ from ...interface import EngineRefused
 from ...reasons import signal_number
 from ..client.api import EngineApi, EngineFailure, refusing
 from ..client.sdk_internals import close_attachment, take_buffered_bytes, unwrap_socket
+from ..images.names import read_words
 from .exit_codes import read_exit_code
 from .signals import send_to_exec
 
@@ -79,11 +80,9 @@ def _read_image_config(client: Any, container: str) -> dict[str, Any]:
 
 
 def _with_entrypoint(client: Any, container: str, command: tuple[str, ...]) -> tuple[str, ...]:
-    """Prepend the image's entrypoint to a command, or to the image's default command. Podman reports a single word as a
-    string instead of a list."""
+    """Prepend the image's entrypoint to a command, or to the image's default command."""
     image = _read_image_config(client, container)
-    parts = (image.get("Entrypoint") or (), command or image.get("Cmd") or ())
-    return tuple([word for part in parts for word in ([part] if isinstance(part, str) else part)])
+    return read_words(image.get("Entrypoint") or ()) + read_words(command or image.get("Cmd") or ())
 
 
 def _refusal(reason: str) -> EngineRefused:

@@ -8,6 +8,7 @@ from typing import Any
 
 from ...interface import EngineAway, EngineConflict, EngineRefused
 from ..client.api import EngineApi, refusing
+from ..client.inspection import inspect_volume
 from ..ended_users import remove_ended_users
 from ..labels import LABEL
 from .labels import POOL, is_pointer
@@ -79,13 +80,8 @@ class Pointers:
         return {label: self._home if label == f"{LABEL}home" else value for label, value in entry.labels.items()}
 
     def find_volume(self, name: str) -> Volume | None:
-        try:
-            with refusing(self._api) as client:
-                return dict(client.inspect_volume(name))
-        except EngineRefused as error:
-            if error.is_gone:
-                return None
-            raise
+        with refusing(self._api):
+            return inspect_volume(self._api, name)
 
     def remove_volume(self, name: str) -> None:
         if self.find_volume(name):

@@ -20,7 +20,8 @@ from ..client.detached_call import DetachedCall
 from ..helper_containers import HelperContainers, machine_program
 from ..labels import CONFINED, LABEL
 from ..networks.bridges import list_bridges
-from .private_ports import PortSelector, Row, list_own_addresses, list_private_ports
+from ..stale_rows import Row
+from .private_ports import PortSelector, list_own_addresses, list_private_ports
 from .rules import Protection, write_table
 from .trials import refuse_open_network
 

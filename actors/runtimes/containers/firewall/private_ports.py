@@ -4,18 +4,17 @@ Raftyard selects them itself, so that the firewall can protect them before they 
 """
 
 import socket
-from collections.abc import Mapping, Sequence
+from collections.abc import Sequence
 from itertools import cycle, islice
 from random import randrange
 from threading import Lock
-from typing import Any
 
 from ..client.api import EngineApi
 from ..client.inspection import inspect_details
 from ..labels import PRIVATE_PORTS
+from ..stale_rows import Row
 lazy from ..client.ssh import ssh_client_address
 
-Row = Mapping[str, Any]
 _PORTS = range(61_000, 65_536)
 """Neither Linux nor an engine gives these ports to other programs by itself."""
 

@@ -37,6 +37,7 @@ from .names import (
     is_for,
     is_named,
     pinned_name,
+    read_words,
     split,
     tags_of,
     with_tag,
@@ -93,10 +94,7 @@ class Images:
 
     def read_command(self, image: str) -> tuple[str, ...]:
         config = self.config(image)
-        words: list[str] = []
-        for part in (config.get("Entrypoint") or (), config.get("Cmd") or ()):
-            words += [part] if isinstance(part, str) else part  # Podman reports a single word as a text.
-        return tuple(words)
+        return read_words(config.get("Entrypoint") or ()) + read_words(config.get("Cmd") or ())
 
     def pin(self, spec: ServiceSpec, progress: Callable[[PullProgress], None], name: str = "", pinned: str = "") -> str:
         """Pull the image if necessary, and return a name with which every machine gets the same image: `name@sha256:…`.

@@ -51,9 +51,8 @@ class PodmanLogs:
         """Create the hard link for the current log file. If that file has replaced the previous one, keep the previous
         one as the older file."""
         file = self._file(id)
-        if file is None:
-            return
-        self._name(file)
+        if file is not None:
+            self._name(file)
 
     def _name(self, file: Path) -> None:
         current, older = _names(file)

@@ -11,8 +11,8 @@ from ..compose_containers import COMPOSE
 from ..labels import IN_DOCKER_NETWORKS, LABEL
 from ..network_names import original_name
 from .connector_request import LABEL as CONNECTOR
+from .podman_networks import BRIDGE_OPTION
 
-_BRIDGE_NAME = "com.docker.network.bridge.name"
 _STATED = f"{LABEL}stated"
 
 
@@ -78,7 +78,7 @@ def has_other_settings(found: Mapping[str, Any], wanted: Network, *, is_podman: 
         return False
     options = found.get("Options") or {}
     # A successor cannot have the bridge of its predecessor.
-    skipped = _BRIDGE_NAME if original_name(found["Name"]) != found["Name"] else ""
+    skipped = BRIDGE_OPTION if original_name(found["Name"]) != found["Name"] else ""
     return any(options.get(name) != value for name, value in wanted.driver_opts.items() if name != skipped)
 
 

@@ -1,6 +1,6 @@
 """The replicas of one engine, in the form that its connector receives."""
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable
 from typing import Any
 
 import msgspec
@@ -8,13 +8,12 @@ import msgspec
 from ..compose_containers import COMPOSE
 from ..endpoints import slot_names
 from ..labels import LABEL
+from ..stale_rows import Row
 
 NAMES = "raftyard.names"
 """A label on replicas, which contains a `ReplicaNames`."""
 MEMBER = f"{LABEL}member"
 """On the replicas of a service with standbys."""
-Row = Mapping[str, Any]
-"""A container, as the engine lists it."""
 
 
 class ReplicaNames(msgspec.Struct, frozen=True, kw_only=True):

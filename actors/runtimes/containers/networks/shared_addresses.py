@@ -85,14 +85,19 @@ class NetworkPlace(msgspec.Struct, frozen=True, kw_only=True):
             # All hosts have the same gateway, since each container uses the gateway on its own host.
             gateway = stated.gateway or (str(self.subnet[1]) if is_shared else "")
             range = str(_part(stated.ip_range or stated.subnet, self.me)) if is_shared else stated.ip_range
-            pool: dict[str, Any] = {
-                "Subnet": stated.subnet,
-                "IPRange": range,
-                "Gateway": gateway,
-                "AuxiliaryAddresses": stated.aux_addresses,
-            }
-            pools.append({name: value for name, value in pool.items() if value})
+            pools.append(describe_pool(msgspec.structs.replace(stated, gateway=gateway, ip_range=range)))
         return {"Driver": "default", "Config": pools}
+
+
+def describe_pool(subnet: Subnet) -> dict[str, Any]:
+    """Return the settings of a subnet in the engine's format."""
+    pool = {
+        "Subnet": subnet.subnet,
+        "IPRange": subnet.ip_range,
+        "Gateway": subnet.gateway,
+        "AuxiliaryAddresses": subnet.aux_addresses,
+    }
+    return {name: value for name, value in pool.items() if value}
 
 
 def _part(range: str, host: int) -> IPv4Network:

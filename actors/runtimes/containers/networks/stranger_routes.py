@@ -7,8 +7,7 @@ prune and a restart of the engine.
 import socket
 import sys
 import time
-from collections.abc import Callable, Mapping, Sequence
-from typing import Any
+from collections.abc import Callable, Sequence
 
 from ....portable.files import read_or_empty
 from ....portable.ip_addresses import source_address
@@ -19,8 +18,7 @@ from ..client.detached_call import DetachedCall
 from ..client.inspection import inspect_state
 from ..helper_containers import HelperContainers, machine_program
 from ..labels import LABEL
-
-Row = Mapping[str, Any]
+from ..stale_rows import Row
 
 RETRY_S = 10.0
 _HELPER_LABEL = "raftyard.stranger-routes"

@@ -9,7 +9,6 @@ import time
 from collections.abc import Mapping
 from functools import partial
 from pathlib import Path
-from typing import Any
 
 from ....messages import VolumeSettings
 from ....state.specs.credentials import hidden_text
@@ -17,6 +16,7 @@ from ...interface import EngineRefused
 from ...mirror_program import SOURCE, MirrorProgram, ReceiverOptions, Role, command
 from .. import attached_program
 from ..client.api import EngineApi, EngineFailure
+from ..client.inspection import inspect_volume
 from ..compose_containers import ADOPTS
 from ..copies.labels import POOL
 from ..helper_containers import HelperContainers, machine_program, machine_python
@@ -44,7 +44,7 @@ class VolumePrograms:
 
     def send(self, name: str) -> tuple[VolumeSettings, MirrorProgram]:
         """See `RuntimeVolumes.send`."""
-        found = self._inspect(name)
+        found = inspect_volume(self._api, name)
         if found is None:
             raise EngineRefused(f"the volume {name} does not exist", is_gone=True)
         labels = {label: value for label, value in (found.get("Labels") or {}).items() if label != _COPY}
@@ -63,7 +63,7 @@ class VolumePrograms:
         if f"{LABEL}home" in labels:
             labels[f"{LABEL}home"] = self._home
         name = name_here(labels, name)
-        found = self._inspect(name)
+        found = inspect_volume(self._api, name)
         if found is None:
             with self._api.client() as client:
                 client.create_volume(name, driver_opts=dict(settings.options) or None, labels=labels)
@@ -84,18 +84,8 @@ class VolumePrograms:
 
     def was_received(self, name: str, mark: str) -> bool:
         """Whether the copy with this mark has created the volume."""
-        found = self._inspect(name)
+        found = inspect_volume(self._api, name)
         return found is not None and (found.get("Labels") or {}).get(_COPY) == mark
-
-    def _inspect(self, name: str) -> Mapping[str, Any] | None:
-        try:
-            with self._api.client() as client:
-                found: Mapping[str, Any] = client.inspect_volume(name)
-                return found
-        except EngineFailure as failure:
-            if failure.status != 404:
-                raise
-            return None
 
     def _start(self, role: Role, volume: str) -> MirrorProgram:
         self.clear()

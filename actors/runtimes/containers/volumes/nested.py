@@ -1,7 +1,6 @@
 """Finds and creates the anonymous volumes below a volume, which are backed up and restored with it."""
 
 import posixpath
-from collections.abc import Mapping
 
 from ...interface import BackupTask
 from ...resource_names import name_of_slot_volume
@@ -16,7 +15,6 @@ def find_nested_volumes(slots: SlotVolumes, task: BackupTask) -> dict[NestedVolu
     found = {}
     for volume in slots.list_own():
         slot, labels = slot_of(volume), volume["Labels"]
-        assert isinstance(labels, Mapping)
         path = posixpath.normpath(labels[SLOT_LABEL])
         owners = [
             (task.cluster, mount.service, mount.number, mount.slot) for mount in task.mounts if mount.encloses(path)
