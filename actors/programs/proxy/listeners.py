@@ -5,12 +5,13 @@ import os
 import socket
 from collections.abc import Callable
 from functools import cache
+lazy import traceback
 
 from .agreed import OVERDUE_S
 from .connections import Shared
 from .dialing import Dialer
 from .forwarding import address_of
-from .loop import IN, last_error
+from .loop import IN
 from .next_replica import Address, Replica
 from .sticky import group_of
 from .traffic import Traffic
@@ -294,7 +295,7 @@ class Acceptor:
                 self._connect(client)
             except Exception:
                 # After an exception, the loop removes the socket, but the port has to stay open.
-                self._shared.loop.say(last_error())
+                self._shared.loop.say(traceback.format_exc())
 
     def _pause(self, reason: str) -> None:
         """Stop watching the listener until there is room, because waiting clients would keep the loop busy."""

@@ -135,7 +135,7 @@ class Loop:
                     handler.ready(events)
                 except Exception:
                     # An exception should only affect one connection.
-                    self.say(last_error())
+                    self.say(traceback.format_exc())
                     if handlers.get(fd) is handler:
                         self.remove(fd)
         self._is_handling = False
@@ -149,7 +149,7 @@ class Loop:
             try:
                 call()
             except Exception:
-                self.say(last_error())
+                self.say(traceback.format_exc())
 
     def end(self) -> None:
         """End after this round."""
@@ -162,8 +162,3 @@ class Loop:
                 self._logged_at.clear()
             self._logged_at[line] = self.now
             sys.stderr.write(f"{time.strftime('%Y-%m-%d %H:%M:%S')} proxy: {line}\n")
-
-
-def last_error() -> str:
-    """Return the current exception with its traceback, as text for the log."""
-    return traceback.format_exc()
