@@ -14,7 +14,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import partial
 from tempfile import TemporaryFile
-from typing import IO
+from typing import IO, Any
 
 import msgspec
 
@@ -35,7 +35,7 @@ _ON_TERMINAL = ': <"$0"; exec "$@"'
 """A script that makes a terminal the command's controlling terminal, so that keys such as Ctrl-C send it signals. The
 first terminal that a session leader opens becomes its controlling terminal."""
 
-type _Start = Callable[..., subprocess.Popen[bytes]]
+type _Start = Callable[..., subprocess.Popen[Any]]
 
 
 class ProcessCommand:

@@ -235,7 +235,7 @@ def test_no_task_runs_twice_in_many_stories() -> None:
 
 
 def every_exit_with_0_is_a_success(patch: pytest.MonkeyPatch) -> None:
-    patch.setattr(SimulatedEngine, "_was_interrupted", lambda self, replica: False)
+    patch.setattr(SimulatedEngine, "_ended_with_engine", lambda self, replica: False)
 
 
 def names_lock_nothing(patch: pytest.MonkeyPatch) -> None:
