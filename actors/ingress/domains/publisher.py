@@ -51,8 +51,6 @@ from .strict_routes import beside_guards, with_strictness
 from .taken_ports import Claims, PortOwner, TakenPorts, find_claimant
 from .web_server import Route, WebServer, WebServerAway, WebServerBroken
 
-__all__ = ["DOMAIN_PUBLISHER", "DomainPublisher", "Websites", "dashboard_route"]
-
 _POLL_S, _SOON_S = 1.0, 0.2
 _RESTS_S = 10.0
 """How long a rest lasts. While all is well and nothing changes, the polls during a rest only check whether the web

@@ -4,11 +4,12 @@ from collections.abc import Callable, Iterable
 
 from msgspec.structs import replace
 
-from ...ingress.ports.proxy_interface import PortKey, PublishedPort, ServiceRanks, port_key
-from ...ingress.ports.publisher import PORT_PUBLISHER, PortsServed, PortStatus, ServePorts
+from ...ingress.ports.proxy_interface import PortKey, PortStatus, PublishedPort, ServiceRanks, port_key
+from ...ingress.ports.publisher import PortsServed, ServePorts
 from ...ingress.ports.replica_paths import ReplicaPaths
 from ...ingress.ports.request_samples import BrokenPort, FailingPort
 from ...ingress.ports.serving_replicas import ServingReplicas, published_ports
+from ...messages import PORT_PUBLISHER
 from ...runtimes.interface import DesiredReplica, ObservedReplica
 from ...system import Context
 from ...units import ns_from_s

@@ -7,7 +7,7 @@ from checked_yard import CheckedYard
 
 from raftyard.actors import Virtual
 from raftyard.actors.errors import QueueFull, RaftyardError
-from raftyard.actors.frontdoor import Claims
+from raftyard.actors.member.claims import Claims
 from raftyard.actors.messages import ORCHESTRATOR, LeaderClaim, LeaderResigned, node_actor
 from raftyard.actors.requests import (
     AddNodeRequest,

@@ -11,7 +11,7 @@ import pytest
 from checked_yard import CheckedYard
 
 from raftyard.actors import AddNodeRequest, RemoveNodeRequest, Virtual
-from raftyard.actors.frontdoor import Home
+from raftyard.actors.member.home import Home
 from raftyard.actors.messages import ClusterSpec, NodeSpec
 from raftyard.actors.orchestrator import OrchestratorSettings, find_homes
 from raftyard.actors.storage.base import StorageBroken, StorageDamaged

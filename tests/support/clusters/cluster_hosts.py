@@ -9,9 +9,9 @@ from typing import Any
 from msgspec.structs import replace
 
 from raftyard.actors import Virtual
-from raftyard.actors.frontdoor import Home
 from raftyard.actors.frontdoor.nodes.admission import JoinAttempt
 from raftyard.actors.ingress.ports.proxy_interface import SimulatedProxy
+from raftyard.actors.member.home import Home
 from raftyard.actors.messages import HOST, cluster_actor, node_actor
 from raftyard.actors.orchestrator import OrchestratorSettings, find_homes, start_orchestrator
 from raftyard.actors.other_hosts.codec import decode, encode

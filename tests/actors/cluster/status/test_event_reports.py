@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 from checked_yard import CheckedYard
 
-from raftyard.actors.frontdoor import Home
+from raftyard.actors.member.home import Home
 from raftyard.actors.messages import EventReport, ResendEvents, cluster_actor
 from raftyard.actors.raft.config import RaftConfig
 from raftyard.actors.state.tables import unreported_events
