@@ -1,5 +1,7 @@
 """Logins of registries in the log of cluster 0: users list, add and remove them, and this host's engines use them."""
 
+from functools import partial
+
 import msgspec
 
 from ...errors import Conflict
@@ -75,13 +77,8 @@ class RegistryLogins(Part):
         """Have the engine check a login. The promise resolves to the problem, or to an empty string."""
         if not self._door.context.is_alive(_ENGINE):
             return kept("")
-
-        def message(ref: int, _: str) -> CheckLogin:
-            return CheckLogin(ref=ref, reply_to=self._door.context.name, login=login)
-
         late = f"there is no answer within {CHECK_S:g} s"
-        asked = self._questions.ask_actors({_ENGINE: _ENGINE}, message, CHECK_S)
-        return asked.then(lambda answers: answers[_ENGINE].value if answers else late)
+        return self._questions.ask_one(_ENGINE, partial(CheckLogin, login=login), CHECK_S, late)
 
     @handles(RemoveRegistryLogin)
     def remove(self, request: RemoveRegistryLogin) -> Promise[Done]:

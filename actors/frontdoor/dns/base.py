@@ -3,6 +3,7 @@
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import suppress
 from dataclasses import dataclass
+from functools import partial
 from ipaddress import ip_address
 from typing import Any
 
@@ -99,11 +100,7 @@ class DnsBase:
         """Ask these hosts about a subject. The promise resolves to the answers that arrive in time, by host."""
         me, founder = self.context.name, self.view.hosts.founder
         doors = {host: me if host == self.table.host_id else f"{me}@{host or founder}" for host in hosts}
-
-        def message(ref: int, host: str) -> AskAboutDns:
-            return AskAboutDns(ref=ref, reply_to=me, name=host, about=about)
-
-        asked = self.questions.ask_actors(doors, message, ANSWER_S)
+        asked = self.questions.ask_by_name(doors, partial(AskAboutDns, about=about), ANSWER_S)
         return asked.then(lambda got: {host: answer.value for host, answer in got.items() if answer.value is not None})
 
     # -- the world
@@ -147,10 +144,7 @@ class DnsBase:
             self._callers += 1
             self._idle_callers.append(f"dns-caller-{self._callers}")
             self.context.spawn(_Caller, self._idle_callers[0])
-        caller, me = self._idle_callers.pop(), self.context.name
-
-        def message(ref: int, _: str) -> _Call:
-            return _Call(ref=ref, reply_to=me, function=function)
+        caller = self._idle_callers.pop()
 
         def answered(answers: Answers) -> object:
             if not answers:
@@ -159,7 +153,7 @@ class DnsBase:
             self._idle_callers.append(caller)
             return answers[""].value
 
-        return self.questions.ask_actors({"": caller}, message, MAX_CALL_S).then(answered)
+        return self.questions.ask_all({"": caller}, partial(_Call, function=function), MAX_CALL_S).then(answered)
 
 
 @dataclass

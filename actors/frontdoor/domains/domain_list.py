@@ -27,21 +27,13 @@ _OF_CLIENTS = ("port-closed", "listens-elsewhere", "not-listening", "requests-fa
 
 
 class DomainLists(Part):
-    """Answers requests for the list of domains.
-
-    `https_port` is 0 if this server does not serve domains. Only cluster 0 has `certificates`."""
+    """Answers requests for the list of domains. Only cluster 0 has `certificates`."""
 
     def __init__(
-        self,
-        shared: PartContext,
-        domains: Domains,
-        replicas: ReplicaDetails,
-        certificates: Certificates | None,
-        https_port: int,
+        self, shared: PartContext, domains: Domains, replicas: ReplicaDetails, certificates: Certificates | None
     ) -> None:
         super().__init__(shared)
         self._domains, self._replicas, self._certificates = domains, replicas, certificates
-        self._https_port = https_port
 
     @handles(ListDomains)
     def describe(self, request: ListDomains) -> Promise[DomainList]:
@@ -69,7 +61,7 @@ class DomainLists(Part):
         return running.then(lambda _: report).then(lambda _: problems).then(lambda _: certificates).then(listed)
 
     def _status(self, site: Site, running: int, report: DomainReport, problems: list[ProblemView]) -> DomainStatus:
-        name, port = f"{site.domain}{site.path}", self._https_port
+        name, port = f"{site.domain}{site.path}", self._offer.https_port
         state, why = _state(site, running, report, problems) if port else ("fails", "This server serves no domains.")
         url = url_of(name, port) if port and not name.startswith("*") else ""
         shown: DomainStatus = {"name": name, "url": url, "service": site.service, "state": state, "problem": why}

@@ -1,6 +1,7 @@
 """Adds the URLs of their domains to services, and explains why a domain does not answer."""
 
 from collections.abc import Iterable, Mapping
+from functools import partial
 from typing import Any
 
 from ...errors import Conflict
@@ -15,13 +16,12 @@ from ...problems.domains import (
 )
 from ...problems.kinds import problem
 from ...problems.words import some
-from ...replicas.desired_replicas import RuntimeOffer
 from ...responses import DomainView, ProblemView, ServiceDetail, ServiceList, ServiceSummary
 from ...rollouts.facts import RolloutFacts
 from ...state.specs.domains import url_of
 from ...state.specs.service import ServiceSpec
 from ...system import Promise
-from ..base.part import Part, PartContext, kept
+from ..base.part import Part, kept
 from ..base.questions import Answers
 
 ANSWER_S = 0.5
@@ -30,11 +30,7 @@ BUSY_S = 10.0
 
 
 class Domains(Part):
-    """Asks the DomainPublishers of all hosts. `offer` says at which port this server serves domains."""
-
-    def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
-        super().__init__(shared)
-        self._offer = offer
+    """Asks the DomainPublishers of all hosts."""
 
     @property
     def are_served(self) -> bool:
@@ -152,13 +148,10 @@ class Domains(Part):
         return [host for host in (table.me, *table.connected) if host not in table.hosts.workers]
 
     def _ask_publishers(self, hosts: list[str], retries: tuple[str, ...] = ()) -> Promise[Answers]:
-        here, me = self._directory.hosts.me, self._door.context.name
+        here = self._directory.hosts.me
         actors = {host: f"{DOMAIN_PUBLISHER}@{host}" if host != here else DOMAIN_PUBLISHER for host in hosts}
-
-        def message(ref: int, host: str) -> DescribeDomains:
-            return DescribeDomains(ref=ref, reply_to=me, name=host, cluster=self._offer.cluster, retries=retries)
-
-        return self._questions.ask_actors(actors, message, ANSWER_S)
+        question = partial(DescribeDomains, cluster=self._offer.cluster, retries=retries)
+        return self._questions.ask_by_name(actors, question, ANSWER_S)
 
 
 def _lacks_guards(report: DomainReport | None, facts: RolloutFacts) -> bool:

@@ -4,7 +4,8 @@ Nothing is kept between two pages. Each request says up to which time the log of
 `reading` carries what the last page has to report.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
+from functools import partial
 from itertools import accumulate
 from operator import itemgetter
 from typing import Any
@@ -15,7 +16,7 @@ import msgspec
 
 from ...ingress.requests.reading import show_time
 from ...leader.answers.tasks import TASKS
-from ...messages import DOMAIN_PUBLISHER, Message
+from ...messages import DOMAIN_PUBLISHER
 from ...messages.replicas import ALL_LINES
 from ...messages.request_log import CountRequests, ReadRequests, RequestPage
 from ...programs.request_log import BOUNDS_MS
@@ -23,8 +24,8 @@ from ...requests import DescribeRequests, DescribeTraffic
 from ...responses import TrafficView
 from ...system import Promise
 from ...units import NS_PER_S
-from ..base.part import Part, PartContext, handles, kept
-from ..base.questions import Answers
+from ..base.part import Part, handles, kept
+from ..base.questions import Answers, Unsent
 from ..base.refusals import unknown_service
 
 ANSWER_S = 8.0
@@ -43,11 +44,7 @@ class _Progress(msgspec.Struct, kw_only=True):
 
 
 class RequestLog(Part):
-    """Reads the request logs of the hosts that serve domains. `cluster` is the name by which they know this cluster."""
-
-    def __init__(self, shared: PartContext, cluster: str) -> None:
-        super().__init__(shared)
-        self._cluster = cluster
+    """Reads the request logs of the hosts that serve domains."""
 
     @handles(DescribeRequests)
     def read(self, request: DescribeRequests) -> Promise[dict[str, Any]]:
@@ -59,13 +56,13 @@ class RequestLog(Part):
         if request.step == "end":
             progress.unfinished = []
 
-        def question(ref: int, host: str) -> ReadRequests:
-            after_ns = request.after.get(_key_of(host))
+        def question(ref: int, reply_to: str, name: str) -> ReadRequests:
+            after_ns = request.after.get(_key_of(name))
             return ReadRequests(
                 ref=ref,
-                reply_to=self._door.context.name,
-                name=host,
-                cluster=self._cluster,
+                reply_to=reply_to,
+                name=name,
+                cluster=self._offer.cluster,
                 service=request.service,
                 slot=request.slot,
                 stacks=request.stacks,
@@ -159,14 +156,9 @@ class RequestLog(Part):
     @handles(DescribeTraffic)
     def count(self, request: DescribeTraffic) -> Promise[TrafficView]:
         """Count the requests of a service in each interval."""
-        hosts, me = self._list_hosts(), self._door.context.name
+        hosts = self._list_hosts()
         interval_s, intervals = (300, 12 * request.hours) if request.hours else (60, _RECENT_MINUTES)
-
-        def question(ref: int, host: str) -> CountRequests:
-            service, cluster = request.service, self._cluster
-            return CountRequests(
-                ref=ref, reply_to=me, name=host, cluster=cluster, service=service, interval_s=interval_s
-            )
+        question = partial(CountRequests, cluster=self._offer.cluster, service=request.service, interval_s=interval_s)
 
         def add_up(answers: Answers) -> TrafficView:
             slots = [slot for answer in answers.values() for slot in answer.value]
@@ -186,12 +178,12 @@ class RequestLog(Part):
             return []
         return [host for host in (table.me, *table.others) if host not in table.hosts.workers]
 
-    def _ask_hosts(self, hosts: Sequence[str], question: Callable[[int, str], Message]) -> Promise[Answers]:
+    def _ask_hosts(self, hosts: Sequence[str], question: Unsent) -> Promise[Answers]:
         table = self._directory.hosts
         actors = {host: f"{DOMAIN_PUBLISHER}@{host}" for host in hosts if host in table.connected}
         if table.me in hosts:
             actors[table.me] = DOMAIN_PUBLISHER
-        return self._questions.ask_actors(actors, question, ANSWER_S) if actors else kept({})
+        return self._questions.ask_by_name(actors, question, ANSWER_S) if actors else kept({})
 
     def _name_host(self, host: str) -> str:
         return self._directory.hostname_of(host) or self._directory.hosts.address_of(host)

@@ -10,13 +10,11 @@ from .certificates import Certificates
 
 
 class Sites(Part):
-    """Keeps the web server's sites up to date.
+    """Keeps the web server's sites up to date. Only cluster 0 has `certificates`."""
 
-    `cluster` is the name by which engines know the cluster. Only cluster 0 has `certificates`."""
-
-    def __init__(self, shared: PartContext, cluster: str, certificates: Certificates | None) -> None:
+    def __init__(self, shared: PartContext, certificates: Certificates | None) -> None:
         super().__init__(shared)
-        self._cluster, self._certificates = cluster, certificates
+        self._certificates = certificates
 
     def viewed(self, view: LeaderView) -> None:
         self._publish(view, is_again=False)
@@ -35,7 +33,7 @@ class Sites(Part):
             return
         drained = None if self._certificates is None else self._list_drained_hosts(view)
         sites = ClusterSites(
-            cluster=self._cluster, sites=view.sites, drained_hosts=drained, port_claims=view.port_claims
+            cluster=self._offer.cluster, sites=view.sites, drained_hosts=drained, port_claims=view.port_claims
         )
         context.send(DOMAIN_PUBLISHER, sites)
         if self._certificates is not None:

@@ -2,6 +2,7 @@
 proxy."""
 
 from collections.abc import Callable, Sequence
+from functools import partial
 
 from msgspec.structs import replace
 
@@ -12,14 +13,12 @@ from ...messages import DOMAIN_PUBLISHER, Author
 from ...parsing.compose.document import StackSpec
 from ...problems.domains import ClosedDomain, domain_problems
 from ...problems.kinds import in_cluster
-from ...replicas.desired_replicas import RuntimeOffer
 from ...responses import PlanView
 from ...scheduling.preview.plan_requests import StackPlanRequest
 from ...state.specs.domains import Site, claims_of, sites_of
 from ...state.specs.service import ServiceSpec
 from ...system import Promise
-from ..base.part import Part, PartContext, kept
-from ..base.questions import Answers
+from ..base.part import Part, kept
 
 ANSWER_S = 2.0
 """How long to wait for the DomainPublisher. It only takes longer while its own web server has the ports."""
@@ -27,10 +26,6 @@ ANSWER_S = 2.0
 
 class WebPorts(Part):
     """Asks this host's DomainPublisher whether another program owns the web ports."""
-
-    def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
-        super().__init__(shared)
-        self._offer = offer
 
     def settle(
         self, stack: str, read: StackSpec, read_without_labels: Callable[[], StackSpec], by: Author
@@ -40,15 +35,10 @@ class WebPorts(Part):
         that owner's ports."""
         if not self._offer.https_port or not any(spec.domains for _, spec in read.services):
             return kept((read, None))
-        me, keeps = self._door.context.name, read.inactive
         claims = claims_of([(name, stack, spec) for name, spec in read.services])
+        question = partial(FindPortOwner, cluster=self._offer.cluster, stack=stack, claims=claims, keeps=read.inactive)
 
-        def message(ref: int, _: str) -> FindPortOwner:
-            cluster = self._offer.cluster
-            return FindPortOwner(ref=ref, reply_to=me, cluster=cluster, stack=stack, claims=claims, keeps=keeps)
-
-        def answered(answers: Answers) -> tuple[StackSpec, PortOwner | None]:
-            owner = answers[DOMAIN_PUBLISHER].value if answers else None
+        def answered(owner: PortOwner | None) -> tuple[StackSpec, PortOwner | None]:
             if owner is None:
                 return read, None
             settled = read_without_labels()
@@ -59,7 +49,7 @@ class WebPorts(Part):
                 settled = replace(settled, ignored=(*settled.ignored, ("$.services", why)))
             return settled, owner
 
-        return self._questions.ask_actors({DOMAIN_PUBLISHER: DOMAIN_PUBLISHER}, message, ANSWER_S).then(answered)
+        return self._questions.ask_one(DOMAIN_PUBLISHER, question, ANSWER_S).then(answered)
 
     def add_to_plan(self, plan: PlanView, read: StackPlanRequest, owner: PortOwner | None) -> PlanView:
         """If another program owns the web ports, replace the plan's notes about where domains answer with notes that

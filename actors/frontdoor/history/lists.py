@@ -1,6 +1,7 @@
 """Lists the history. Without a leader, the nodes of this host answer, because an outage is when people need it."""
 
 from collections.abc import Collection
+from functools import partial
 
 import msgspec
 
@@ -74,10 +75,7 @@ class HistoryLists(Part):
             nothing: tuple[int, Page[PastEvent]] = 0, {"metadata": {"count": 0}, "results": []}
             return max([nothing, *[answer.value for answer in answers.values()]], key=lambda value: value[0])[1]
 
-        def message(ref: int, _: str) -> AskOwnHistory:
-            return AskOwnHistory(ref=ref, reply_to=self._door.context.name, question=question)
-
-        return self._questions.ask(nodes, message, ANSWER_S / 3).then(newest)
+        return self._questions.ask(nodes, partial(AskOwnHistory, question=question), ANSWER_S / 3).then(newest)
 
 
 def _view_event(event: PastEvent, now_ms: int) -> PastEventView:

@@ -140,8 +140,7 @@ class Admission(Part):
         if own is None:
             return
         message = HostMoved(id=own.id, address=own.address, api=own.api, copy_at=copy.address)
-        for host in self._table.others:
-            self._door.context.send(f"{self._door.context.name}@{host}", message)
+        self._tell_other_hosts(message)
         self.moved(message)
 
     def remove(self, request: RemoveHost) -> Promise:
@@ -280,8 +279,7 @@ class Admission(Part):
         if own is None or known is None or known == replace(own, is_worker=known.is_worker):
             return
         message = HostMoved(id=own.id, address=own.address, api=own.api, version=own.version, rules=own.rules)
-        for host in self._table.others:
-            self._door.context.send(f"{self._door.context.name}@{host}", message)
+        self._tell_other_hosts(message)
         self.moved(message)
         self._door.context.after(ANNOUNCE_S, AnnounceMove())
 

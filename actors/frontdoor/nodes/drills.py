@@ -8,7 +8,6 @@ from ...errors import Conflict, RaftyardError, Unavailable, command_line
 from ...messages import NOBODY, NodeAnswer
 from ...messages.drills import BlockTraffic, DrillLease, HostOutage, TakeHostOut
 from ...parsing.nodes import read_node
-from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import engine_actor
 from ...requests import RenewDrill, SetConnections, SetLinkPolicyRequest, StartOutage
 from ...responses import Done
@@ -44,12 +43,8 @@ class DrillLeases(Part):
             read_node(node, body)
         lease = DrillLease(drill=request.drill, for_s=request.for_s, links=request.links, nodes=request.nodes)
         self._keep_lease(lease, is_asked=True)
-        self._share_lease(lease)
+        self._tell_other_hosts(lease)
         return {"status": "ok", "id": request.drill}
-
-    def _share_lease(self, lease: DrillLease) -> None:
-        for host in self._directory.hosts.others:
-            self._door.context.send(f"{self._door.context.name}@{host}", lease)
 
     @handles(DrillLease)
     def follow_lease(self, lease: DrillLease) -> None:
@@ -85,7 +80,7 @@ class DrillLeases(Part):
         if not left or self._door.context.now() >= until_s:
             del self._leases[lease.drill]
             if lease.nodes and not left:
-                self._share_lease(DrillLease(drill=lease.drill, for_s=0))
+                self._tell_other_hosts(DrillLease(drill=lease.drill, for_s=0))
             return
 
         def note_result(node: str, result: Promise) -> None:
@@ -104,10 +99,6 @@ class HostOutages(Part):
     """Takes hosts off the network for a limited time. The host's kernel ends the outage, so that depends on neither the
     runner nor any server."""
 
-    def __init__(self, shared: PartContext, offer: RuntimeOffer) -> None:
-        super().__init__(shared)
-        self._offer = offer
-
     @handles(StartOutage)
     def start_outage(self, request: StartOutage) -> Promise[Done]:
         hosts, me = self._directory.hosts, self._door.context.name
@@ -120,9 +111,6 @@ class HostOutages(Part):
             hint = f"ask the server of another host{': ' if apis else ''}{', '.join(apis[:3])}"
             raise Conflict(f"{request.host} is the host that answers this request", hint=hint)
 
-        def ask(ref: int, _: str) -> TakeHostOut:
-            return TakeHostOut(ref=ref, reply_to=me, host=host, for_s=request.for_s)
-
         def read(answers: Answers) -> Done:
             if host not in answers:
                 hint = "check that it is up, and has the same version of Raftyard"
@@ -132,7 +120,8 @@ class HostOutages(Part):
             self._door.context.emit("host-outage", cluster=self._door.id, id=host, for_s=request.for_s)
             return {"status": "ok", "id": host}
 
-        return self._questions.ask_actors({host: f"{me}@{host}"}, ask, MAX_START_S).then(read)
+        order = partial(TakeHostOut, host=host, for_s=request.for_s)
+        return self._questions.ask_all({host: f"{me}@{host}"}, order, MAX_START_S).then(read)
 
     @handles(TakeHostOut)
     def take_host_out(self, request: TakeHostOut) -> None:

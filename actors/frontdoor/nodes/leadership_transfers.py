@@ -1,5 +1,8 @@
 """Leadership transfers on request: sent to the leader, and complete when another node claims to lead."""
 
+from dataclasses import dataclass
+from functools import partial
+
 from ...errors import Conflict, NoLeader, RaftyardError, TimedOut, command_line
 from ...messages import LeaderClaim
 from ...requests import TransferRequest
@@ -13,13 +16,11 @@ PATIENCE_S = 5.0
 not answered by then is lost."""
 
 
+@dataclass(eq=False)
 class _Transfer:
-    __slots__ = ("leader", "promise", "target")
-
-    def __init__(self, leader: str, target: str | None, promise: Promise) -> None:
-        self.leader = leader
-        self.target = target
-        self.promise = promise
+    leader: str
+    target: str | None
+    promise: Promise
 
 
 class LeadershipTransfers(Part):
@@ -57,7 +58,6 @@ class LeadershipTransfers(Part):
                 transfer.promise.fail(Conflict(why, hint="ask again"))
 
     def _ask(self, transfer: _Transfer) -> None:
-        me = self._door.context.name
         self._open.append(transfer)
 
         def done(answers: Promise) -> None:
@@ -66,10 +66,8 @@ class LeadershipTransfers(Part):
                 answer = answers.value.get(transfer.leader)
                 transfer.promise.fail(self._failure(transfer, None if answer is None else answer.error))
 
-        def message(ref: int, _: str) -> TransferRequest:
-            return TransferRequest(target=transfer.target, ref=ref, reply_to=me)
-
-        self._questions.ask((transfer.leader,), message, PATIENCE_S).on_settled(done)
+        question = partial(TransferRequest, target=transfer.target)
+        self._questions.ask((transfer.leader,), question, PATIENCE_S).on_settled(done)
 
     def _failure(self, transfer: _Transfer, reason: str | None) -> RaftyardError:
         """Explain why a transfer failed. `reason` comes from the Raft core."""

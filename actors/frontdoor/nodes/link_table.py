@@ -3,7 +3,6 @@
 Cut links are stored in the cluster's Home, not in the log: see docs/decisions/links.md.
 """
 
-from collections.abc import Callable
 from typing import Literal
 
 from msgspec.structs import replace
@@ -22,7 +21,7 @@ from ...requests import (
 from ...responses import Connections
 from ...system import Promise, Terminated
 from ..base.addresses import resolve
-from ..base.part import Part, PartContext, handles
+from ..base.part import Part, PartContext, all_of, handles
 
 FULL_MATRIX_NODES = 50
 CONFIGURE_S = 0.01
@@ -53,7 +52,7 @@ class LinkTable(Part):
     def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
         self._next_ref = 0
-        self._waiting: dict[int, tuple[Verb, Callable[[LinkStatus], object]]] = {}
+        self._waiting: dict[int, tuple[Verb, Promise[LinkStatus]]] = {}
         self._cut_s = self._told_s = -RESTORED_S
         """When a link here was last known to be cut, and when the other hosts were last notified."""
 
@@ -77,28 +76,14 @@ class LinkTable(Part):
     @handles(DescribeLinkRequest)
     def describe_link(self, question: DescribeLinkRequest) -> Promise[LinkShown]:
         """A link with its faults and statistics."""
-        promise = self._door.context.promise()
-        pair = self._named_pair(question.source, question.target)
-        self._tell(pair, "describe", lambda status: promise.keep(self._shown(status)))
-        return promise
+        return self._tell(self._named_pair(question.source, question.target), "describe").then(self._shown)
 
     @handles(DescribeLinks)
     def describe_links(self, request: DescribeLinks) -> Promise[LinksShown]:
-        promise = self._door.context.promise()
         pairs = self._pairs()
         page = pairs[request.offset : request.offset + request.limit]
-        by_pair: dict[Pair, LinkShown] = {}
-
-        def answered(status: LinkStatus) -> None:
-            by_pair[status.source, status.target] = self._shown(status)
-            if len(by_pair) == len(page):
-                promise.keep(LinksShown(count=len(pairs), links=tuple([by_pair[pair] for pair in page])))
-
-        for pair in page:
-            self._tell(pair, "describe", answered)
-        if not page:
-            promise.keep(LinksShown(count=len(pairs), links=()))
-        return promise
+        described = all_of([self._tell(pair, "describe") for pair in page])
+        return described.then(lambda statuses: LinksShown(count=len(pairs), links=tuple(map(self._shown, statuses))))
 
     def _pairs(self) -> list[Pair]:
         """The links in `matrix`, in order."""
@@ -124,36 +109,18 @@ class LinkTable(Part):
     def change(self, request: SetConnections) -> Promise[Connections]:
         """Cut and restore links, all or none: all names are validated before the first change."""
         self._directory.hosts.check_controls(self._door.id)
-        promise = self._door.context.promise()
         row_of = None if request.row_of is None else resolve(self._directory, request.row_of)
         changes = self._read(request.matrix)
-
-        def in_force() -> None:
-            promise.keep(self.matrix() if row_of is None else self._row(row_of))
-
-        waiting = len(changes)
-        if not waiting:
-            in_force()
-
-        def one_done() -> None:
-            nonlocal waiting
-            waiting -= 1
-            if not waiting:
-                in_force()
-
-        for pair, up in changes.items():
-            self._set(pair, up, one_done)
-        return promise
+        told = all_of([self._tell(pair, "restore" if up else "cut") for pair, up in changes.items()])
+        return told.then(lambda _: self.matrix() if row_of is None else self._row(row_of))
 
     @handles(SetLinkPolicyRequest)
     def set_policy(self, request: SetLinkPolicyRequest) -> Promise[LinkShown]:
         if unknown := [name for name in request.only or () if name not in LinkPolicy.__struct_fields__]:
             raise InvalidRequest(f"a LinkPolicy has no field {unknown[0]!r}", path="$.only")
         self._directory.hosts.check_controls(self._door.id)
-        promise = self._door.context.promise()
         pair = self._named_pair(request.source, request.target)
-        self._tell(pair, "set-policy", lambda status: promise.keep(self._shown(status)), request.policy, request.only)
-        return promise
+        return self._tell(pair, "set-policy", request.policy, request.only).then(self._shown)
 
     @handles(LinkStatus)
     def answered(self, status: LinkStatus) -> None:
@@ -161,11 +128,11 @@ class LinkTable(Part):
         asked = self._waiting.pop(status.ref, None)
         if asked is None:
             return  # It was asked by the front door before this one restarted, which has configured the link again.
-        verb, done = asked
+        verb, promise = asked
         # A link that has just restarted describes itself as connected, but it will be configured again.
         if verb != "describe":
             self._note(verb, status)
-        done(status)
+        promise.keep(status)
 
     def _note(self, verb: Verb, status: LinkStatus) -> None:
         """Store what has to outlive the link and the front door."""
@@ -193,7 +160,7 @@ class LinkTable(Part):
                 self._door.context.send(message.reply_to, replace(status, ref=message.ref))
 
         if self._directory.is_here(message.source):
-            self._tell((message.source, message.target), message.verb, answer, message.policy, message.only)
+            self._tell((message.source, message.target), message.verb, message.policy, message.only).then(answer)
 
     def viewed(self, view: LeaderView) -> None:
         self._tell_cuts()
@@ -206,8 +173,7 @@ class LinkTable(Part):
             self._cut_s = now_s
         if now_s < self._cut_s + RESTORED_S or now_s >= self._told_s + RESTORED_S:
             self._told_s = now_s
-            for host in hosts.others:
-                self._door.context.send(f"{self._door.context.name}@{host}", LinksCut(host=hosts.me, cuts=cuts))
+            self._tell_other_hosts(LinksCut(host=hosts.me, cuts=cuts))
 
     @handles(LinksCut)
     def told(self, message: LinksCut) -> None:
@@ -238,10 +204,10 @@ class LinkTable(Part):
         """Reapply the cut and the policy that a link had before. The link should have restarted by now."""
         pair = (message.source, message.target)
         if pair in self._directory.cuts:
-            self._tell(pair, "cut", lambda _: None)
+            self._tell(pair, "cut")
         policy = self._directory.link_policies.get(pair)
         if policy is not None:
-            self._tell(pair, "set-policy", lambda _: None, policy)
+            self._tell(pair, "set-policy", policy)
 
     def _configured(self) -> list[Pair]:
         """The links that start on this host and differ from new ones."""
@@ -257,20 +223,17 @@ class LinkTable(Part):
 
     # -- a single link ---------------------------------------------------------------------------------------
 
-    def _set(self, pair: Pair, up: int, done: Callable[[], None]) -> None:
-        self._tell(pair, "restore" if up else "cut", lambda _: done())
-
     def _tell(
         self,
         pair: Pair,
         verb: Verb,
-        done: Callable[[LinkStatus], object],
         policy: LinkPolicy = LinkPolicy(),  # noqa: B008 (frozen)
         only: tuple[str, ...] | None = None,
-    ) -> None:
-        """Send a request to a link. `done` receives its answer."""
+    ) -> Promise[LinkStatus]:
+        """Send a request to a link, and return a promise of its answer."""
+        promise: Promise[LinkStatus] = self._door.context.promise()
         self._next_ref += 1
-        self._waiting[self._next_ref] = verb, done
+        self._waiting[self._next_ref] = verb, promise
         message = TellLink(
             cluster=self._door.id,
             source=pair[0],
@@ -286,6 +249,7 @@ class LinkTable(Part):
             self._door.context.send(HOST, message)
         else:
             self._door.context.send(f"{self._door.context.name}@{hosts.host_of(nodes[pair[0]])}", message)
+        return promise
 
     def _named_pair(self, source: str, target: str) -> Pair:
         """Find two nodes by name or address. Raises UnknownNode if there is no link between them."""

@@ -1,10 +1,11 @@
 """All members of a cluster: the voters with their logs, and the status and load of thousands of nodes."""
 
+from functools import partial
 from typing import Any
 
 from ...leader.answers.kinds import Page, Value
 from ...leader.answers.nodes import NODES
-from ...messages import DescribeNode, Message
+from ...messages import DescribeNode
 from ...requests import DescribeLoads, DescribeVoters
 from ...responses import VoterList
 from ...system import Promise
@@ -24,16 +25,12 @@ class NodeLists(Part):
         known = self._voters()
         asked = tuple([name for name in self._directory.nodes if not known or name in known])
 
-        def message(ref: int, _: str) -> Message:
-            me = self._door.context.name
-            return DescribeNode(ref=ref, reply_to=me, log=request.log, last=request.last)
-
         def answered(answers: Answers) -> VoterList:
             views = [answers[name].value for name in asked if name in answers]
             voters = [value for value in views if value["state"] not in WITHOUT_A_VOTE]
             return {"metadata": {"count": len(voters)}, "results": voters}
 
-        return self._questions.ask(asked, message).then(answered)
+        return self._questions.ask(asked, partial(DescribeNode, log=request.log, last=request.last)).then(answered)
 
     @handles(DescribeLoads)
     def loads(self, request: DescribeLoads) -> Promise:

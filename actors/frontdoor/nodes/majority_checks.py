@@ -5,7 +5,7 @@ from collections.abc import Collection, Mapping
 from ...errors import Conflict, NoLeader, TimedOut, command_line
 from ...leader.answers.nodes import OBJECTION
 from ...leader.nodes.removal_requests import Objection
-from ...messages import Message, NodeAnswer, cluster_actor, parent_node
+from ...messages import Message, cluster_actor, parent_node
 from ...raft.config import RaftConfig
 from ...state.specs.service import nested_cluster
 from ...system import Promise
@@ -60,7 +60,7 @@ class MajorityChecks(Part):
         def checked(settled: Promise[None]) -> None:
             # A cluster without a leader has no majority to lose, and must not keep a lost host from being removed.
             refusal = None if isinstance(settled.error, NoLeader) else settled.error
-            self._door.context.send(message.reply_to, NodeAnswer(ref=message.ref, node=self._door.id, value=refusal))
+            self._reply(message.reply_to, message.ref, refusal)
 
         self.check(nodes, message.moving).on_settled(checked)
 

@@ -9,14 +9,15 @@ from ...leader.answers.replicas import REPLICAS
 from ...leader.answers.stacks import STACK
 from ...messages import DescribeReplicas, RemoveEngineVolume
 from ...problems.engines import EngineHealth, engine_problems
-from ...problems.networking.broken_paths import PathOrigin, describe_broken_paths, select_worst_paths
+from ...problems.networking.broken_paths import describe_broken_paths, select_worst_paths
 from ...problems.replica_status import with_status
 from ...replicas.desired_replicas import key_cluster
+from ...replicas.engine_messages import engine_actor
 from ...requests import ListReplicas
 from ...responses import Leftover, ProblemView, ReplicaList, ServiceDetail, StackDetail, TaskList
 from ...system import Promise
-from ..base.part import Part, PartContext, handles, kept
-from ..base.questions import Answers
+from ..base.part import Part, all_of, handles, kept, or_else
+from ..base.questions import Answers, Unsent
 from ..base.refusals import unknown_service, unknown_stack
 from .port_views import show_ports, with_free_numbers, with_real_ports
 
@@ -26,25 +27,17 @@ MEASURE_S = 2.0
 
 
 class ReplicaDetails(Part):
-    """Queries the engines about replicas. `engines` are the names of their actors, and `cluster` is the name by which
-    they know this cluster."""
-
-    def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str, published_at: str) -> None:
-        super().__init__(shared)
-        self._engines = engines
-        self._cluster = cluster
-        self.published_at = published_at
-        """The address at which this host publishes ports that specify no address."""
+    """Queries the engines about replicas."""
 
     @property
     def has_engines(self) -> bool:
         """Whether replicas here are real."""
-        return bool(self._engines)
+        return bool(self._offer.kinds)
 
     @handles(ListReplicas)
     def list_replicas(self, request: ListReplicas) -> Promise[ReplicaList]:
         """Combine what the leader and the engines know of each replica."""
-        names, cluster = (request.stack or "", self.published_at), self._door.id
+        names, cluster = (request.stack or "", self._offer.published_at), self._door.id
         asked = REPLICAS(request.service, names=names, offset=request.offset, limit=request.limit)
         missing = unknown_stack(request.stack, cluster) if request.stack else unknown_service(request.service, cluster)
         return self._questions.ask_leader(asked, missing).then(self._add_to_replicas)
@@ -96,7 +89,7 @@ class ReplicaDetails(Part):
                 detailed["pull_problem"] = refusals[0]
             if ports:
                 detailed["ports"] = ports
-            if published := show_ports(service, self.published_at):
+            if published := show_ports(service, self._offer.published_at):
                 reports = [answer.value for answer in answers.values()]
                 detailed["published_ports"] = with_free_numbers(published, reports)
             if problems:
@@ -125,14 +118,8 @@ class ReplicaDetails(Part):
         paths = select_worst_paths([path for engine in engines for path in engine.get("broken_paths", ())], known)
         if not paths:
             return kept(known)
-        promise: Promise[list[ProblemView]] = self._door.context.promise()
-
-        def add(answer: Promise[dict[str, PathOrigin]]) -> None:
-            origins = answer.result() if answer.error is None else {}
-            promise.keep([*known, *describe_broken_paths(paths, origins)])
-
-        self._questions.ask_leader(PATH_ORIGINS(names=encode_broken_paths(paths))).on_settled(add)
-        return promise
+        asked = or_else(self._questions.ask_leader(PATH_ORIGINS(names=encode_broken_paths(paths))), {})
+        return asked.then(lambda origins: [*known, *describe_broken_paths(paths, origins)])
 
     def find_leftovers(self) -> Promise[dict[str, list[Leftover]]]:
         """List the replicas of clusters that no longer exist, by engine."""
@@ -153,30 +140,18 @@ class ReplicaDetails(Part):
         view = self._door.view
         if view is None or "leftovers" not in health:
             return []
-        existing = {self._cluster, *[key_cluster(spec.cluster, spec.version) for spec in view.clusters]}
+        existing = {self._offer.cluster, *[key_cluster(spec.cluster, spec.version) for spec in view.clusters]}
         return [leftover for leftover in health["leftovers"] if leftover["cluster"] not in existing]
 
     def _list_services_like_compose(self, projects: list[str]) -> Promise[set[str]]:
         """List the services of those Compose projects that `up` has deployed as stacks. The result is empty if there is
         no leader."""
-        services: set[str] = set()
-        if not projects:
-            return kept(services)
-        promise: Promise[set[str]] = self._door.context.promise()
-        waiting = len(projects)
 
-        def add(answer: Promise[StackDetail | None]) -> None:
-            nonlocal waiting
-            stack = answer.result() if answer.error is None else None
-            if stack is not None:
-                services.update(service["name"] for service in stack["services"] if service.get("like_compose"))
-            waiting -= 1
-            if not waiting:
-                promise.keep(services)
+        def select(stacks: list[StackDetail | None]) -> set[str]:
+            services = [service for stack in stacks if stack is not None for service in stack["services"]]
+            return {service["name"] for service in services if service.get("like_compose")}
 
-        for project in projects:
-            self._questions.ask_leader(STACK(project)).on_settled(add)
-        return promise
+        return all_of([or_else(self._questions.ask_leader(STACK(project)), None) for project in projects]).then(select)
 
     def volumes(self) -> Promise[list[dict[str, Any]]]:
         """List the named volumes of all engines. Engines that do not answer in time are omitted."""
@@ -219,20 +194,11 @@ class ReplicaDetails(Part):
         """Ask a node's engine to remove its copy of a volume. The result is the reason why the copy still exists, if it
         does."""
 
-        def message(ref: int, engine: str) -> RemoveEngineVolume:
-            return RemoveEngineVolume(
-                ref=ref,
-                reply_to=self._door.context.name,
-                name=engine,
-                cluster=self._cluster,
-                node=node,
-                volume=volume,
-            )
-
         def read(answers: Answers) -> str:
             return "; ".join([answer.value["problem"] for answer in answers.values() if answer.value["problem"]])
 
-        return self._ask(message, VOLUMES_S).then(read)
+        question = partial(RemoveEngineVolume, cluster=self._offer.cluster, node=node, volume=volume)
+        return self._ask(self._questions.ask_by_name, question, VOLUMES_S).then(read)
 
     def find(self, task: int) -> Promise[str | None]:
         """Find the engine that has the replica of a task: `engine/container@HOST`, without a host if it is this one.
@@ -251,29 +217,21 @@ class ReplicaDetails(Part):
         return self._directory.machine_of(engine.partition("@")[2] or self._directory.hosts.me)
 
     def _describe(self, within_s: float = VIEW_S, **of: Any) -> Promise[Answers]:
-        def message(ref: int, _: str) -> DescribeReplicas:
-            return DescribeReplicas(ref=ref, reply_to=self._door.context.name, cluster=self._cluster, **of)
+        return self._ask(
+            self._questions.ask_all, partial(DescribeReplicas, cluster=self._offer.cluster, **of), within_s
+        )
 
-        return self._ask(message, within_s)
-
-    def _ask(self, message: Callable[[int, str], Any], within_s: float) -> Promise[Answers]:
-        """Ask the engines of all hosts."""
-        if not self._engines:
+    def _ask(self, ask: Callable[..., Promise[Answers]], question: Unsent, within_s: float) -> Promise[Answers]:
+        """Ask the engines of all hosts. `ask` is a method of `Questions`."""
+        if not self._offer.kinds:
             return kept({})
-        promise: Promise[Answers] = self._door.context.promise()
+        engines = [engine_actor(kind) for kind in self._offer.kinds]
         gathered: Answers = {}
-        hosts = ("", *self._directory.hosts.connected)
-        waiting = len(hosts)
 
-        def answered(host: str, answers: Promise[Answers]) -> None:
-            nonlocal waiting
-            waiting -= 1
-            gathered.update({f"{engine}{host}": answer for engine, answer in answers.result().items()})
-            if not waiting:
-                promise.keep(gathered)
+        def ask_host(host: str) -> Promise[None]:
+            asked = ask({engine: f"{engine}{host}" for engine in engines}, question, within_s)
+            return asked.then(lambda answers: gathered.update({f"{name}{host}": answers[name] for name in answers}))
 
         # Host by host, as engines of the same kind have the same name on all.
-        for host in [host and f"@{host}" for host in hosts]:
-            engines = {engine: f"{engine}{host}" for engine in self._engines}
-            self._questions.ask_actors(engines, message, within_s).on_settled(partial(answered, host))
-        return promise
+        hosts = ["", *[f"@{host}" for host in self._directory.hosts.connected]]
+        return all_of([ask_host(host) for host in hosts]).then(lambda _: gathered)

@@ -1,6 +1,7 @@
 """What the author of a deployment should know: refusals, where ports answer, simulated replicas."""
 
 from collections.abc import Mapping, Sequence
+from functools import partial
 from typing import Any
 
 import msgspec
@@ -10,14 +11,13 @@ from ...problems.deployments import notes_on, untrusted_notes
 from ...problems.kinds import in_cluster
 from ...problems.networking.unmovable_services import unmovable_problems
 from ...problems.single_hosts import single_host_note
-from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import CheckAccess, engine_actor
 from ...responses import PlanView, ProblemView
 from ...state.specs.service import HostPort, Placement, ServiceSpec, runtime_of, wanted_runtime
 from ...state.values.certificates import CertificateRecord, is_private, lacks_trust
 from ...system import Promise
 from ...units import NS_PER_MS
-from ..base.part import Part, PartContext, kept
+from ..base.part import Part, PartContext, kept, or_else
 from ..domains.certificates import Certificates
 
 CHECK_S = 0.5
@@ -31,11 +31,11 @@ Refusals = tuple[tuple[str, str], ...]
 
 
 class DeploymentNotes(Part):
-    """Writes the notes. `offer` contains the runtimes of this host. Only cluster 0 has `certificates`."""
+    """Writes the notes. Only cluster 0 has `certificates`."""
 
-    def __init__(self, shared: PartContext, offer: RuntimeOffer, certificates: Certificates | None) -> None:
+    def __init__(self, shared: PartContext, certificates: Certificates | None) -> None:
         super().__init__(shared)
-        self._offer, self._certificates = offer, certificates
+        self._certificates = certificates
 
     def find_notes(self, stack: str, services: Services, views: Sequence[Mapping[str, Any]]) -> Promise[Notes]:
         """Find the notes on a deployment of these services. `views` describe them after the deployment."""
@@ -43,23 +43,20 @@ class DeploymentNotes(Part):
         services = _with_kept_settings(services, views)
         containers = tuple([(name, spec) for name, spec in services if wanted_runtime(spec) == "container"])
         refused = self._ask_engine_for_refusals(containers, stack)
-        untrusted = self._find_untrusted_domains(services)
+        untrusted = or_else(self._find_untrusted_domains(services), [])
         stopping_first = {view["name"] for view in views if view.get("replacement", {}).get("order") == "stop-first"}
 
         def write_notes(refusals: Refusals) -> Notes:
             domains_at = offer.domains_at, offer.https_port
             notes = notes_on(services, offer.kinds, offer.published_at, refusals, domains_at, stopping_first)
-            if untrusted.error is None:
-                notes += untrusted_notes(untrusted.result())
+            notes += untrusted_notes(untrusted.result())
             if self._directory.hosts.others and (note := single_host_note(views)):
                 notes.append(note)
             if self._directory.hosts.others:
                 notes += unmovable_problems(services)
             return [in_cluster(note, self._door.id) for note in notes]
 
-        promise: Promise[Notes] = self._door.context.promise()
-        untrusted.on_settled(lambda _: promise.follow(refused.then(write_notes)))
-        return promise
+        return untrusted.then(lambda _: refused).then(write_notes)
 
     def add_to_plan(self, plan: PlanView, stack: str, services: Services) -> Promise[PlanView]:
         """Add the notes that the deployment of these services will have."""
@@ -105,15 +102,9 @@ class DeploymentNotes(Part):
         """Ask the engine of this host which of these services it would refuse."""
         if not containers or "container" not in self._offer.kinds:
             return kept(())
-        engine, me = engine_actor("container"), self._door.context.name
-
-        def message(ref: int, name: str) -> CheckAccess:
-            return CheckAccess(
-                ref=ref, reply_to=me, engine=name, services=containers, cluster=self._offer.cluster, stack=stack
-            )
-
-        asked = self._questions.ask_actors({engine: engine}, message, CHECK_S)
-        return asked.then(lambda answers: answers[engine].value if answers else ())
+        engine = engine_actor("container")
+        question = partial(CheckAccess, engine=engine, services=containers, cluster=self._offer.cluster, stack=stack)
+        return self._questions.ask_one(engine, question, CHECK_S, late=())
 
 
 def _with_kept_settings(services: Services, views: Sequence[Mapping[str, Any]]) -> Services:

@@ -1,6 +1,7 @@
 """Asks the hosts about their firewalls before a change gives the proxy a port, and marks the ports that they guard."""
 
 from collections.abc import Collection, Mapping
+from functools import partial
 
 import msgspec
 
@@ -9,7 +10,6 @@ from ...leader.answers.services import SERVICE
 from ...messages.host import FindGuards
 from ...problems.networking.firewall_rules import PortNumbers
 from ...problems.networking.new_ports import CHOOSE_PUBLISHER, Firewalls, list_new_ports, mark_guarded_ports
-from ...replicas.desired_replicas import RuntimeOffer
 from ...replicas.engine_messages import engine_actor
 from ...responses import ServiceDetail
 from ...state.rules import Rules
@@ -33,9 +33,9 @@ class FirewallChecks(Part):
     """Marks guarded ports for deployments, changes of single services, and their plans. The promises fail with Conflict
     if the user has to choose a port's publisher, and with Unavailable if no firewall can be read."""
 
-    def __init__(self, shared: PartContext, offer: RuntimeOffer, settings: KeptSettings) -> None:
+    def __init__(self, shared: PartContext, settings: KeptSettings) -> None:
         super().__init__(shared)
-        self._offer, self._settings = offer, settings
+        self._settings = settings
 
     def mark_stack(self, specs: Specs, known: KnownStack, keeps_replicas: Collection[str]) -> Promise[Specs]:
         """Return the specs of a deployment, with their guarded ports marked."""
@@ -87,11 +87,8 @@ class FirewallChecks(Part):
 
     def _read_firewalls(self, ports: tuple[PortNumbers, ...]) -> Promise[Firewalls]:
         """Ask the hosts what protects these ports. A host that fails does not hold the change up if another answers."""
-        engine, reply_to = engine_actor("container"), self._door.context.name
+        engine = engine_actor("container")
         me, nodes = self._directory.hosts.me, self._list_nodes_by_host()
-
-        def message(ref: int, name: str) -> FindGuards:
-            return FindGuards(ref=ref, reply_to=reply_to, name=name, ports=ports)
 
         def read(answers: Answers) -> Firewalls:
             values = {host: answers[host].value for host in nodes if host in answers}
@@ -103,7 +100,8 @@ class FirewallChecks(Part):
             return {tuple(nodes[host]): dict(zip(ports, found, strict=True)) for host, found in guards.items()}
 
         engines = {host: engine if host == me else f"{engine}@{host}" for host in nodes}
-        return self._questions.ask_actors(engines, message, READ_S).then(read) if engines else kept({})
+        question = partial(FindGuards, ports=ports)
+        return self._questions.ask_by_name(engines, question, READ_S).then(read) if engines else kept({})
 
     def _list_nodes_by_host(self) -> dict[str, list[str]]:
         """List the nodes of this host, and of the other hosts that can be asked."""

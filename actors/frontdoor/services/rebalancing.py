@@ -1,12 +1,13 @@
 """Rebalancing on request: gets a plan from the leader and, unless it is a dry run, adds its moves to the log."""
 
+from functools import partial
 from typing import Any, cast
 
 import msgspec
 
 from ...errors import InvalidRequest
 from ...leader.answers.rebalancing import REBALANCE
-from ...messages import Author, Message, PlanRebalance
+from ...messages import Author, PlanRebalance
 from ...requests import DescribeRebalance, RebalanceRequest
 from ...responses import RebalancePlan, RebalanceView
 from ...state.tables.rebalance import MOST_MOVES, MOST_PARALLEL
@@ -37,10 +38,8 @@ class Rebalancing(Part):
             plan = cast(RebalancePlan, {"state": "planned" if moves else "even"} | planned | options)
             return plan if request.dry_run or not moves else self._start(plan, moves, request.by)
 
-        def message(ref: int, _: str) -> Message:
-            return PlanRebalance(ref=ref, reply_to=self._door.context.name, max_moves=request.max_moves)
-
-        return self._questions.ask_leader_with(message, PLAN_S).then(start_if_wanted)
+        question = partial(PlanRebalance, max_moves=request.max_moves)
+        return self._questions.ask_leader_with(question, PLAN_S).then(start_if_wanted)
 
     def _start(self, plan: RebalancePlan, moves: Any, by: Author) -> Promise[RebalancePlan]:
         command = commands.StartRebalance(

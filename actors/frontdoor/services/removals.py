@@ -4,7 +4,7 @@ from ...leader.answers.stacks import DANGERS
 from ...requests import RemoveService, RemoveStack
 from ...responses import Done
 from ...system import Promise
-from ..base.part import Part, handles
+from ..base.part import Part, handles, or_else
 from ..base.passed_on import pass_on
 from .stacks import ELECTION_S, Dangers
 
@@ -22,10 +22,9 @@ class Removals(Part):
 
     def _remove(self, request: RemoveService | RemoveStack, asked: Promise[Dangers]) -> Promise[Done]:
         """Send the removal command once the query for its dangers has been answered, or has failed."""
-        listed: Promise[Dangers] = self._door.context.promise()
-        asked.on_settled(lambda _: listed.keep(asked.value or []))
 
-        def add_dangers(done: Done) -> Done:
-            return done | {"dangers": listed.result()} if listed.result() else done
+        def remove(dangers: Dangers) -> Promise[Done]:
+            removed = pass_on(self._sender, request)
+            return removed.then(lambda done: done | {"dangers": dangers}) if dangers else removed
 
-        return listed.then(lambda _: pass_on(self._sender, request)).then(add_dangers)
+        return or_else(asked, []).then(remove)

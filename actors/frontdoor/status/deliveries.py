@@ -1,6 +1,7 @@
 """Hands messages to the Notifier of this host, and remembers which receivers do not answer."""
 
 from collections.abc import Callable
+from functools import partial
 
 from ...messages import NOTIFIER, Deliver
 from ...problems.told import json_of, text_of
@@ -56,21 +57,14 @@ class Deliveries:
     def send(self, receiver: Receiver, notification: Notification | None) -> Promise[str]:
         """Send a notification. The promise resolves to the reason if it did not arrive, and otherwise to an empty
         string. Without a notification, the URL is only checked, unless the receiver is a heartbeat."""
-        me = self._door.context.name
-
-        def message(ref: int, _: str) -> Deliver:
-            if notification is None or receiver.is_heartbeat:
-                return Deliver(ref=ref, reply_to=me, url=receiver.url, is_heartbeat=receiver.is_heartbeat)
-            return Deliver(
-                ref=ref,
-                reply_to=me,
-                url=receiver.url,
+        message = partial(Deliver, url=receiver.url, is_heartbeat=receiver.is_heartbeat)
+        if notification is not None and not receiver.is_heartbeat:
+            message = partial(
+                message,
                 title=title_of(notification),
                 text=text_of(notification),
                 is_good=notification.state != "problem",
                 json=json_of(notification),
             )
-
         late = f"it was not sent within {ANSWER_S:g} s"
-        asked = self._questions.ask_actors({NOTIFIER: NOTIFIER}, message, ANSWER_S)
-        return asked.then(lambda answers: answers[NOTIFIER].value if answers else late)
+        return self._questions.ask_one(NOTIFIER, message, ANSWER_S, late)

@@ -8,18 +8,17 @@ from ...leader import VOTERS
 from ...leader.answers.health import HEALTH
 from ...leader.answers.notifying import SECRETS
 from ...leader.answers.stacks import STACK
-from ...messages import ORCHESTRATOR, AskClusters, AskHealth, AskSecrets, Author, NodeAnswer, cluster_actor
+from ...messages import AskHealth, AskSecrets, Author
 from ...problems.conditions import TroubledHost, condition_problems
 from ...problems.headline import Activity, health_of, needs_attention, of_cluster, sites_and_data, what_runs
 from ...problems.kinds import in_cluster, problem
 from ...problems.storage import with_storage_problems, without_repeated_disks
 from ...problems.words import are, counted, some
 from ...requests import DescribeHealth
-from ...responses import HealthView, ProblemView, ServiceSummary
+from ...responses import HealthView, ProblemView, ServiceSummary, StackDetail
 from ...system import Promise
 from ..base.machine_names import hostnames_in
-from ..base.part import Part, PartContext, handles, kept
-from ..base.questions import Answers
+from ..base.part import Part, PartContext, all_of, handles, or_else
 from ..dns.part import Dns
 from ..domains.domains import Domains
 from ..nodes.hosts_without_nodes import HostsWithoutNodes
@@ -93,46 +92,26 @@ class Health(Part):
 
     def _services_of(self, stacks: tuple[str, ...]) -> Promise[list[ServiceSummary]]:
         """List the services of these stacks. Stacks that do not exist are skipped."""
-        promise = self._door.context.promise()
-        services: list[ServiceSummary] = []
 
-        def ask(rest: tuple[str, ...]) -> None:
-            if not rest:
-                promise.keep(services)
-                return
+        def list_services(details: list[StackDetail | None]) -> list[ServiceSummary]:
+            services: list[ServiceSummary] = []
+            for stack in filter(None, details):
+                services += [*stack["services"], *stack.get("temporary_services", ())]
+            return services
 
-            def answered(answer: Promise) -> None:
-                if answer.error is None and answer.value is not None:
-                    services.extend(answer.value["services"])
-                    services.extend(answer.value.get("temporary_services", ()))
-                ask(rest[1:])
-
-            self._questions.ask_leader(STACK(rest[0])).on_settled(answered)
-
-        ask(stacks)
-        return promise
+        return all_of([or_else(self._questions.ask_leader(STACK(name)), None) for name in stacks]).then(list_services)
 
     @handles(AskHealth)
     def answer(self, message: AskHealth) -> None:
         """Report this cluster's health to another cluster."""
-
-        def gathered(findings: Promise[Findings]) -> None:
-            answer = NodeAnswer(ref=message.ref, node=self._door.id, value=self._view(findings.result(), []))
-            self._door.context.send(message.reply_to, answer)
-
-        self._gather().on_settled(gathered)
+        self.of_own_cluster().on_settled(lambda health: self._reply(message.reply_to, message.ref, health.result()))
 
     @handles(AskSecrets)
     def answer_secrets(self, message: AskSecrets) -> None:
         """Tell cluster 0 the secrets of some services, so that it can remove them from notifications. Without a leader,
         there is no answer."""
-
-        def answered(secrets: Promise) -> None:
-            if secrets.error is None:
-                answer = NodeAnswer(ref=message.ref, node=self._door.id, value=secrets.value)
-                self._door.context.send(message.reply_to, answer)
-
-        self._questions.ask_leader(SECRETS(names=message.services)).on_settled(answered)
+        asked = self._questions.ask_leader(SECRETS(names=message.services))
+        asked.then(partial(self._reply, message.reply_to, message.ref))
 
     def _gather(self) -> Promise[Findings]:
         """Collect the problems from the leader, and then from the engines and web servers."""
@@ -146,23 +125,8 @@ class Health(Part):
     def _ask_others(self) -> Promise[dict[str, HealthView]]:
         """Ask the other clusters for their health, by ID. Clusters that answer late are omitted, because they may just
         be starting."""
-        if not self._door.context.is_alive(ORCHESTRATOR):
-            return kept({})
-        me = self._door.context.name
-
-        def read_views(answers: Answers) -> dict[str, HealthView]:
-            return {cluster: answer.value for cluster, answer in sorted(answers.items())}
-
-        def listed(answers: Answers) -> Promise[Answers]:
-            clusters = [id for answer in answers.values() for id in answer.value if id != self._door.id]
-            if not clusters:
-                return kept({})
-            actors = {id: cluster_actor(id) for id in clusters}
-            return self._questions.ask_actors(actors, lambda ref, _: AskHealth(ref=ref, reply_to=me), OTHERS_S)
-
-        asks = {ORCHESTRATOR: ORCHESTRATOR}
-        clusters = self._questions.ask_actors(asks, lambda ref, _: AskClusters(ref=ref, reply_to=me), OTHERS_S)
-        return clusters.then(listed).then(read_views)
+        asked = self._ask_other_clusters(AskHealth, OTHERS_S)
+        return asked.then(lambda answers: {cluster: answer.value for cluster, answer in sorted(answers.items())})
 
     def _of_leader(self, answer: Promise) -> Findings:
         if answer.error is None:

@@ -35,7 +35,7 @@ class LostMajority:
 
     def ask_nodes(self) -> None:
         """Learn the receivers from the most complete log on this host."""
-        directory, me = self._shared.directory, self._shared.door.context.name
+        directory = self._shared.directory
         nodes = self._shared.voters() or [spec.name for spec in directory.here()[:VOTERS]]
 
         def answered(answers: Answers) -> None:
@@ -43,7 +43,7 @@ class LostMajority:
                 self.receivers = max([answer.value for answer in answers.values()], key=lambda value: value[0])[1]
 
         here = tuple(filter(directory.is_here, nodes))
-        self._shared.questions.ask(here, lambda ref, _: AskReceivers(ref=ref, reply_to=me)).then(answered)
+        self._shared.questions.ask(here, AskReceivers).then(answered)
 
     def tell(self, problems: LastingProblems, *, has_leader: bool) -> None:
         """Send the notifications that are due. A receiver that could not be reached in time hears neither of the

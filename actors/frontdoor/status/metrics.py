@@ -3,6 +3,7 @@ engines."""
 
 from ...leader import VOTERS
 from ...messages import PORT_PUBLISHER, AskMetrics, node_actor
+from ...replicas.engine_messages import engine_actor
 from ...requests import DescribeMetrics
 from ...responses import ClusterMetrics
 from ...state.values.records import StateEvent
@@ -12,12 +13,11 @@ from ..base.questions import GATHER_S, Answers
 
 
 class Metrics(Part):
-    """Asks the nodes, engines and published ports of this host, and counts replicas that have ended. The engines call
-    the cluster `cluster`."""
+    """Asks the nodes, engines and published ports of this host, and counts replicas that have ended."""
 
-    def __init__(self, shared: PartContext, engines: tuple[str, ...], cluster: str) -> None:
+    def __init__(self, shared: PartContext) -> None:
         super().__init__(shared)
-        self._engines, self._cluster = engines, cluster
+        self._engines = [engine_actor(kind) for kind in self._offer.kinds]
         self._exits: dict[str, list[int]] = {}
         """For each service, how many of its replicas have ended by themselves: successfully, and otherwise. Replicas
         that have ended with their engine or machine do not count."""
@@ -42,7 +42,7 @@ class Metrics(Part):
 
         def message(ref: int, name: str) -> AskMetrics:
             counts = name in nodes and leader in (None, name)
-            return AskMetrics(ref=ref, reply_to=me, cluster=self._cluster, counts_services=counts)
+            return AskMetrics(ref=ref, reply_to=me, cluster=self._offer.cluster, counts_services=counts)
 
         def answered(answers: Answers) -> ClusterMetrics:
             members = [answers[node].value for node in nodes if node in answers]

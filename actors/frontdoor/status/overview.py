@@ -1,19 +1,20 @@
 """Describes the cluster as a whole, and single nodes as they see themselves."""
 
+from functools import partial
 from typing import Any
 
 from ...errors import TimedOut, Unavailable
 from ...leader import VOTERS
 from ...leader.answers.cluster import STATE
 from ...leader.answers.nodes import NODE
-from ...messages import DescribeNode
+from ...messages import DescribeNode, node_actor
 from ...requests import AskNode, DescribeCluster
 from ...responses import ClusterView, NodeView
 from ...state.values.needs import SLOTS
 from ...system import Promise
 from ..base.addresses import resolve
-from ..base.part import Part, PartContext, handles
-from ..base.questions import Answers
+from ..base.part import Part, PartContext, handles, or_else
+from ..base.questions import GATHER_S, Answers
 from ..nodes.link_table import LinkTable
 from ..replicas.details import ReplicaDetails
 from .storage_failures import StorageFailures
@@ -60,7 +61,9 @@ class Overview(Part):
                 with_members=is_asked,
             )
 
-        return self._questions.ask(asked, message).then(lambda answers: self._picture(page, answers) | extra)
+        actors = {node: node_actor(self._door.id, node) for node in asked}
+        gathered = self._questions.ask_actors(actors, message, GATHER_S)
+        return gathered.then(lambda answers: self._picture(page, answers) | extra)
 
     def _picture(self, page: tuple[str, ...], answers: Answers) -> ClusterView:
         nodes: list[NodeView] = []
@@ -130,7 +133,6 @@ class Overview(Part):
     def describe_node(self, question: AskNode) -> Promise:
         """A node as it sees itself."""
         node = resolve(self._directory, question.node)
-        me = self._door.context.name
 
         def answered(answers: Answers) -> Promise | Answer:
             answer = answers.get(node)
@@ -141,16 +143,13 @@ class Overview(Part):
                 said |= self._directory.machine_of_node(spec)
             return self._with_facts(node, said | self._networks(node)) if question.with_facts else said
 
-        def message(ref: int, _: str) -> DescribeNode:
-            return DescribeNode(
-                ref=ref,
-                reply_to=me,
-                log=question.log,
-                last=question.last,
-                with_log=question.with_log,
-                with_loads=question.with_loads,
-            )
-
+        message = partial(
+            DescribeNode,
+            log=question.log,
+            last=question.last,
+            with_log=question.with_log,
+            with_loads=question.with_loads,
+        )
         return self._questions.ask((node,), message, NODE_ANSWER_S).then(answered)
 
     def _describe_silent_node(self, node: str, question: AskNode) -> Promise:
@@ -189,10 +188,8 @@ class Overview(Part):
 
     def _with_facts(self, node: str, said: Answer) -> Promise:
         """Add what the leader knows about a node to the node's own answer, if there is a leader."""
-        promise = self._door.context.promise()
-        facts = self._questions.ask_leader(NODE(node))
-        facts.on_settled(lambda _: promise.keep(said | (facts.value or {})))
-        return promise
+        asked = or_else(self._questions.ask_leader(NODE(node)), None)
+        return asked.then(lambda facts: {**said, **(facts or {})})
 
     def _majority(self) -> int:
         voters = len(self._voters()) or min(VOTERS, len(self._directory.nodes))
