@@ -38,11 +38,9 @@ from ..system import Actor
 from . import NestedRuntime
 from .desired_replicas import RuntimeOffer
 from .engine_messages import MeasureReplicas, OrderReplicas, ReplicaStates, ReplicasUse, engine_actor
-from .engine_replicas import EngineReplicas
+from .engine_replicas import NOTHING_YET, EngineReplicas
 from .usage import UsageCollector
 
-NOTHING_YET = -1
-"""The version of an agent that has not received assignments yet."""
 REPEAT_S = 0.3
 MAX_ASK_S = 5.0
 """An agent that gets no answer backs off until it asks only at this interval. Otherwise, thousands of nodes would

@@ -11,6 +11,7 @@ from .desired_replicas import RuntimeOffer, next_replicas, replicas_of
 from .engine_messages import ImageAnswer, ReplicaStates, RunReplicas
 
 NOTHING_YET = -1
+"""The version of an agent that has not received assignments yet."""
 _CANNOT_RUN = "this node does not offer the runtime that the service needs"
 
 

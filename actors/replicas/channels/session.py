@@ -1,6 +1,5 @@
 """ChannelSession: answers the client of one channel."""
 
-from types import TracebackType
 from typing import Any, Protocol
 
 from ...messages import LONGEST_WAIT_S, ChannelTarget, Message, NodeAnswer, TakeTurn, cluster_actor
@@ -97,12 +96,7 @@ class ChannelSession(Actor):
             door = cluster_actor(self._cluster.partition(":")[0])
             self.context.send(door, RemoveService(service=self._seen.service))
 
-    def on_failure(
-        self,
-        exception_type: type[BaseException] | None,
-        exception_value: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def on_failure(self, *_: object) -> None:
         """End the command even after a bug."""
         self.on_stop()
 

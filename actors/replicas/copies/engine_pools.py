@@ -5,6 +5,7 @@ Orders are stored, so all of this continues after a restart, whether or not ther
 
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 
 import msgspec
 from msgspec.structs import replace
@@ -52,27 +53,20 @@ class _LocalPool:
         """By how much the source's time of day is ahead."""
 
 
+@dataclass(eq=False)
 class EnginePools:
     """The part of an Engine that manages pools. Only the host's own container engine is given `hosts`, and other
     engines have no pools."""
 
-    def __init__(
-        self,
-        context: Context,
-        runtime: Runtime | SimulatedEngine,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        refresh: Callable[[], None],
-        hosts: HostTable | None,
-        storage: EngineStorage,
-    ) -> None:
-        self._context = context
-        self._runtime = runtime
-        self._table = table
-        self._calls = calls
-        self._refresh = refresh
-        self._hosts = hosts
-        self._storage = storage
+    _context: Context
+    _runtime: Runtime | SimulatedEngine
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _refresh: Callable[[], None]
+    _hosts: HostTable | None
+    _storage: EngineStorage
+
+    def __post_init__(self) -> None:
         self._pools: dict[str, _LocalPool] = {}
         self._replicas: tuple[ObservedReplica, ...] | None = None
         self._signalled: dict[str, None] = {}

@@ -7,6 +7,7 @@ so that a fix never waits. See `docs/decisions/interruptions.md`.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 import msgspec
 
@@ -43,22 +44,17 @@ class _FailedStart(msgspec.Struct, kw_only=True):
     is_over: bool = False
 
 
+@dataclass(eq=False)
 class FailedStarts:
     """The part of a ReplicaMonitor that tracks the replicas which may finish their start after a failed release."""
 
-    def __init__(
-        self,
-        context: Context,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        checks: HealthChecks,
-        refresh: Callable[[], None],
-    ) -> None:
-        self._context = context
-        self._table = table
-        self._calls = calls
-        self._checks = checks
-        self._refresh = refresh
+    _context: Context
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _checks: HealthChecks
+    _refresh: Callable[[], None]
+
+    def __post_init__(self) -> None:
         self.starts: dict[str, _FailedStart] = {}
         """The failed starts by the engine's ID of their replicas, for as long as these run."""
 

@@ -1,6 +1,7 @@
 """Notices that an engine does not respond, and finds out meanwhile which of its replicas still do."""
 
 from collections.abc import Callable, Mapping
+from dataclasses import dataclass
 
 from ...messages import EngineOutage, Message
 from ...runtimes.interface import Kind, ObservedReplica, Runtime
@@ -22,27 +23,20 @@ class _CheckSilence(Message, frozen=True, kw_only=True, gc=False):
     """The Engine's timer while a request for the list has no answer."""
 
 
+@dataclass(eq=False)
 class Outage:
     """The part of an Engine that detects outages. An engine that belongs to particular nodes counts as lost after
     `lost_after_s`, and so do these nodes. `on_check` is called every second while the engine does not respond."""
 
-    def __init__(
-        self,
-        context: Context,
-        kind: Kind,
-        runtime: Runtime | SimulatedEngine,
-        table: ReplicaTable,
-        checks: HealthChecks,
-        lost_after_s: float | None,
-        on_check: Callable[[], None],
-    ) -> None:
-        self._context = context
-        self._kind = kind
-        self._runtime = runtime
-        self._table = table
-        self._checks = checks
-        self._lost_after_s = lost_after_s
-        self._on_check = on_check
+    _context: Context
+    _kind: Kind
+    _runtime: Runtime | SimulatedEngine
+    _table: ReplicaTable
+    _checks: HealthChecks
+    _lost_after_s: float | None
+    _on_check: Callable[[], None]
+
+    def __post_init__(self) -> None:
         self._silent_since_s: float | None = None
         self._answered_s = 0.0
         """`Runtime.answered_s` at the last check."""

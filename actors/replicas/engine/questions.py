@@ -1,6 +1,7 @@
 """Answers the questions that an engine receives about its replicas and settings."""
 
 from collections.abc import Mapping
+from dataclasses import dataclass
 from typing import Any
 
 from msgspec import structs
@@ -47,32 +48,22 @@ MEASURED_S = 60.0
 regularly."""
 
 
+@dataclass(eq=False)
 class EngineQuestions:
     """The part of an Engine that answers questions."""
 
-    def __init__(
-        self,
-        context: Context,
-        kind: Kind,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        images: EngineImages,
-        volumes: EngineVolumes,
-        ports: EnginePorts,
-        checks: HealthChecks,
-        habits: ComposeHabits,
-        removed: RemovedClusters,
-    ) -> None:
-        self._context = context
-        self._kind = kind
-        self._table = table
-        self._calls = calls
-        self._images = images
-        self._volumes = volumes
-        self._ports = ports
-        self._checks = checks
-        self._habits = habits
-        self._removed = removed
+    _context: Context
+    _kind: Kind
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _images: EngineImages
+    _volumes: EngineVolumes
+    _ports: EnginePorts
+    _checks: HealthChecks
+    _habits: ComposeHabits
+    _removed: RemovedClusters
+
+    def __post_init__(self) -> None:
         self._used: Mapping[str, ReplicaUsage] = {}
         """The last measured usage of running replicas, by the engine's ID."""
         self._used_ns = 0

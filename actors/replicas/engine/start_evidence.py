@@ -6,6 +6,7 @@ That server has a Unix socket, so only a backend can listen on a socket in a vol
 """
 
 from collections.abc import Callable, Iterable, Iterator
+from dataclasses import dataclass
 
 import msgspec
 
@@ -40,22 +41,17 @@ class _Start(msgspec.Struct, kw_only=True):
     are_sockets_visible: bool = False
 
 
+@dataclass(eq=False)
 class StartEvidence:
     """The part of an Engine that watches sites, databases and backends until they listen."""
 
-    def __init__(
-        self,
-        context: Context,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        refresh: Callable[[], None],
-        listening: ListeningReplicas,
-    ) -> None:
-        self._context = context
-        self._table = table
-        self._calls = calls
-        self._refresh = refresh
-        self._listening = listening
+    _context: Context
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _refresh: Callable[[], None]
+    _listening: ListeningReplicas
+
+    def __post_init__(self) -> None:
         self._starting: dict[str, _Start] = {}
         """The databases and backends that are being watched, by the engine's ID."""
 

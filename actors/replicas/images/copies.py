@@ -1,6 +1,7 @@
 """The images that an engine gets from other engines, and sends to them."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 from hashlib import sha256
 from typing import Any
 
@@ -24,6 +25,7 @@ Done = Callable[[FetchStatus], None]
 _Copy = tuple[WantedImage, Progress, Done]
 
 
+@dataclass(eq=False)
 class ImageCopies:
     """The part of `ImageSources` that copies images.
 
@@ -31,17 +33,12 @@ class ImageCopies:
     already here.
     """
 
-    def __init__(
-        self,
-        kind: Kind,
-        runtime: Runtime | SimulatedEngine,
-        context: Context,
-        calls: RuntimeCalls,
-    ) -> None:
-        self._kind = kind
-        self._runtime = runtime
-        self._context = context
-        self._calls = calls
+    _kind: Kind
+    _runtime: Runtime | SimulatedEngine
+    _context: Context
+    _calls: RuntimeCalls
+
+    def __post_init__(self) -> None:
         self._hosts: HostTable | None = None
         self._waiting: list[_Copy] = []
         self._fetchers: dict[str, _Copy] = {}

@@ -1,6 +1,7 @@
 """Tells the leader about local images that no registry may have, and notices when a user removes one."""
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from functools import partial
 
 from ...messages import ImageStatus
@@ -17,24 +18,18 @@ CHECK_S = 60.0
 removes them."""
 
 
+@dataclass(eq=False)
 class ImageInventory:
     """The part of `EngineImages` that keeps track of local images."""
 
-    def __init__(
-        self,
-        context: Context,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        refresh: Callable[[], None],
-        report: Callable[[], None],
-        keeper: ImageKeeper,
-    ) -> None:
-        self._context = context
-        self._table = table
-        self._calls = calls
-        self._refresh = refresh
-        self._send_reports = report
-        self._keeper = keeper
+    _context: Context
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _refresh: Callable[[], None]
+    _send_reports: Callable[[], None]
+    _keeper: ImageKeeper
+
+    def __post_init__(self) -> None:
         self._examined: set[str] = set()
         self._local: dict[tuple[str, str], DesiredReplica] = {}
         """One replica for each cluster and image whose digest may not come from a registry. The entry stays as long as

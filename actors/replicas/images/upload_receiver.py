@@ -1,6 +1,5 @@
 """UploadReceiver: writes the parts of one upload to the engine."""
 
-from types import TracebackType
 from typing import Any
 
 from ...messages import Message, NodeAnswer
@@ -69,12 +68,7 @@ class UploadReceiver(Actor):
         if self._program is not None:
             self._program.close()
 
-    def on_failure(
-        self,
-        exception_type: type[BaseException] | None,
-        exception_value: BaseException | None,
-        traceback: TracebackType | None,
-    ) -> None:
+    def on_failure(self, *_: object) -> None:
         """Stop the engine from waiting for the image, even after a bug."""
         self.on_stop()
 

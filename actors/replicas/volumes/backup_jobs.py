@@ -13,11 +13,10 @@ from ...state.specs.backups import VolumeBackup
 from ...state.values.volume_backups import CANCELLED, BackupJobKind, Snapshot
 from ..engine_messages import CallResult
 from ..runtime_calls import Lane, RuntimeCalls
+from .copies import JobKey
 from .required_paths import look_for_directory
 from .storage import EngineStorage
 
-JobKey = tuple[str, int, str]
-"""The cluster, the ID of the job, and the volume."""
 _LANES: dict[str, Lane] = {"prepare": "prepare", "list": "restore", "find": "restore", "restore": "restore"}
 """Services wait for lists and restores, so these do not queue behind long copies."""
 

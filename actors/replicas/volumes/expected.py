@@ -5,6 +5,7 @@ are in no list, so they are checked and reported here.
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from ...messages import VolumeJob, VolumeJobStatus
 from ...runtimes.interface import DesiredReplica, DirectoryState, ReplicaKey, RuntimeVolumes
@@ -18,24 +19,18 @@ from .jobs import volumes_of_replica
 from .storage import VOLUMES_S, EngineStorage
 
 
+@dataclass(eq=False)
 class ExpectedVolumes:
     """Carries out the jobs of the kind `expect`."""
 
-    def __init__(
-        self,
-        context: Context,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        refresh: Callable[[], None],
-        report: Callable[[], None],
-        storage: EngineStorage,
-    ) -> None:
-        self._context = context
-        self._table = table
-        self._calls = calls
-        self._refresh = refresh
-        self._send_reports = report
-        self._storage = storage
+    _context: Context
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _refresh: Callable[[], None]
+    _send_reports: Callable[[], None]
+    _storage: EngineStorage
+
+    def __post_init__(self) -> None:
         self._jobs: dict[tuple[str, str], VolumeJob] = {}
         """The jobs by cluster and volume."""
         self._directories: dict[VolumeJob, DirectoryState | None] = {}

@@ -1,6 +1,7 @@
 """What an engine should do with the data of its volumes, as the leader has decided, and how far it is."""
 
 from collections.abc import Callable, Iterable
+from dataclasses import dataclass
 from functools import partial
 
 import msgspec
@@ -15,8 +16,8 @@ from ...units import ns_from_s
 from ..engine_messages import CallResult, RunReplicas
 from ..replica_table import ReplicaTable
 from ..runtime_calls import RuntimeCalls
-from .backup_jobs import BackupJobs, JobKey
-from .copies import VolumeCopies
+from .backup_jobs import BackupJobs
+from .copies import JobKey, VolumeCopies
 from .receiver import copy_mark
 from .required_paths import look_for_directory
 from .sender import CopyStatus
@@ -48,27 +49,20 @@ class _Work(msgspec.Struct, kw_only=True, eq=False):
     """The status of each copy, by its sender."""
 
 
+@dataclass(eq=False)
 class VolumeJobs:
     """The jobs of all nodes that use an engine. `changed` is called after a status has changed."""
 
-    def __init__(
-        self,
-        calls: RuntimeCalls,
-        storage: EngineStorage,
-        copies: VolumeCopies,
-        backups: BackupJobs,
-        now_ns: Callable[[], int],
-        table: ReplicaTable,
-        changed: Callable[[], None],
-    ) -> None:
-        self._calls = calls
-        self._storage = storage
-        self._copies = copies
-        self._now_ns = now_ns
-        self._table = table
-        self._changed = changed
+    _calls: RuntimeCalls
+    _storage: EngineStorage
+    _copies: VolumeCopies
+    _backups: BackupJobs
+    _now_ns: Callable[[], int]
+    _table: ReplicaTable
+    _changed: Callable[[], None]
+
+    def __post_init__(self) -> None:
         self._work: dict[JobKey, _Work] = {}
-        self._backups = backups
 
     def want(self, assignments: Iterable[RunReplicas]) -> None:
         """Set the jobs. Nodes of the same engine can have the same one."""

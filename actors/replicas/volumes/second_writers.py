@@ -2,6 +2,7 @@
 
 from collections.abc import Callable
 from contextlib import suppress
+from dataclasses import dataclass
 
 from ...causes.kinds import SecondWriter
 from ...messages import Message
@@ -26,21 +27,17 @@ class _LookForWriters(Message, frozen=True, kw_only=True, gc=False):
     """The Engine's timer for the next check for second writers."""
 
 
+@dataclass(eq=False)
 class SecondWriters:
     """The part of an Engine that looks for second writers. It does nothing while the engine's containers do not
     change."""
 
-    def __init__(
-        self,
-        context: Context,
-        table: ReplicaTable,
-        calls: RuntimeCalls,
-        report: Callable[[], None],
-    ) -> None:
-        self._context = context
-        self._table = table
-        self._calls = calls
-        self._send_reports = report
+    _context: Context
+    _table: ReplicaTable
+    _calls: RuntimeCalls
+    _send_reports: Callable[[], None]
+
+    def __post_init__(self) -> None:
         self._changes = 0
         self._is_due = False
         self._since_ns: dict[str, int] = {}
