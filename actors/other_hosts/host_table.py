@@ -40,12 +40,7 @@ class HostTable:
     `own` describes this host. It is None if the cluster runs in a single process.
     """
 
-    def __init__(
-        self,
-        own: HostRecord | None = None,
-        hosts: Hosts | None = None,
-        changed: Callable[[], None] = lambda: None,
-    ) -> None:
+    def __init__(self, own: HostRecord | None = None, hosts: Hosts | None = None) -> None:
         self.own = own
         self.me = "" if own is None else own.id
         self.secret = ""
@@ -56,7 +51,7 @@ class HostTable:
         self.hosts = hosts or Hosts(founder=self.me)
         self.routes = Routes()
         """Written by the transport."""
-        self.changed = changed
+        self.changed: Callable[[], None] = lambda: None
         """Called after changes, to save them for the next start and to connect to new hosts."""
         self.first_port: int | None = None
         """The port of the first node, on hosts that have joined."""

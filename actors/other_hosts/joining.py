@@ -87,15 +87,13 @@ def public_key(private: str) -> str:
 def guests(secret: str, version: str, answer: Callable[[HostRecord], JoinAnswer]) -> Guests:
     """Accept requests to join from processes that know the secret."""
 
-    def answer_frame(frame: bytes) -> bytes:
+    def answer_frame(frame: bytes) -> JoinAnswer:
         try:
             request = msgspec.json.decode(frame, type=JoinRequest)
         except msgspec.DecodeError as error:
-            return msgspec.json.encode(
-                JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version} ({error})")
-            )
+            return JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version} ({error})")
         if Hello(version).problem(Hello.read(request.hello)):
-            return msgspec.json.encode(JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version}"))
+            return JoinAnswer(status="incompatible", reason=f"it runs Raftyard {version}")
         try:
             split(request.host.address)
             if ID.fullmatch(request.host.id) is None:
@@ -103,12 +101,10 @@ def guests(secret: str, version: str, answer: Callable[[HostRecord], JoinAnswer]
             if len(z85.decode(request.host.key.encode())) != KEY_BYTES:
                 raise ValueError("a key of another length")
         except (ValueError, InvalidRequest) as error:
-            return msgspec.json.encode(
-                JoinAnswer(status="refused", reason=f"its id, address or key is not valid: {error}")
-            )
-        return msgspec.json.encode(answer(request.host))
+            return JoinAnswer(status="refused", reason=f"its id, address or key is not valid: {error}")
+        return answer(request.host)
 
-    return Guests(zmq.curve_public(_private(secret)), answer_frame)
+    return Guests(zmq.curve_public(_private(secret)), lambda frame: msgspec.json.encode(answer_frame(frame)))
 
 
 def ask_to_join(address: str, token: Token, host: HostRecord, within_s: float) -> Hosts:

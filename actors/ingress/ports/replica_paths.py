@@ -6,6 +6,8 @@
 from collections import Counter, deque
 from collections.abc import Iterable
 
+from msgspec.structs import replace
+
 from ...messages import Message
 from ...rollouts.request_failures import OLDEST_S, PathCounts
 from .proxy_interface import PortKey, PublishedPort, port_key
@@ -93,11 +95,8 @@ def _sum_up(replica: ReplicaPaths, history: _History) -> ReplicaPaths:
     if not times_s or max(times_s) - min(times_s) < LASTS_S:
         failing = []
     answered = sorted([path for path in answered_s if path not in failures], key=lambda path: -len(answered_s[path]))
-    return ReplicaPaths(
-        cluster=replica.cluster,
-        service=replica.service,
-        name=replica.name,
-        template=replica.template,
+    return replace(
+        replica,
         answered=tuple(sorted(answered[:MAX_PATHS])),
         failed=tuple([(path, failures[path]) for path in failing[:MAX_PATHS]]),
     )

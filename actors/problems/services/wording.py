@@ -267,18 +267,13 @@ def _data(service: ServiceFacts) -> Found:
     )
 
 
-def _vanished(service: ServiceFacts) -> Found:
-    notice = service.notice
-    if not isinstance(notice, VolumeVanished):
-        return None
-    return problem("volume-vanished", service=service.name, volume=notice.volume, node=notice.node)
-
-
-def _missing_path(service: ServiceFacts) -> Found:
-    notice = service.notice
-    if not isinstance(notice, PathMissing):
-        return None
-    return problem("path-missing", service=service.name, path=notice.path, node=notice.node)
+def _missing_data(service: ServiceFacts) -> Found:
+    match service.notice:
+        case VolumeVanished(volume=volume, node=node):
+            return problem("volume-vanished", service=service.name, volume=volume, node=node)
+        case PathMissing(path=path, node=node):
+            return problem("path-missing", service=service.name, path=path, node=node)
+    return None
 
 
 def _other_writer(service: ServiceFacts) -> Found:
@@ -381,8 +376,7 @@ def _image(service: ServiceFacts) -> Found:
 
 
 FINDERS: tuple[Callable[[ServiceFacts], Found], ...] = (
-    _vanished,
-    _missing_path,
+    _missing_data,
     _habit,
     _other_writer,
     _second_database,
