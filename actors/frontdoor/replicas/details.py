@@ -217,9 +217,8 @@ class ReplicaDetails(Part):
         return self._directory.machine_of(engine.partition("@")[2] or self._directory.hosts.me)
 
     def _describe(self, within_s: float = VIEW_S, **of: Any) -> Promise[Answers]:
-        return self._ask(
-            self._questions.ask_all, partial(DescribeReplicas, cluster=self._offer.cluster, **of), within_s
-        )
+        question = partial(DescribeReplicas, cluster=self._offer.cluster, **of)
+        return self._ask(self._questions.ask_all, question, within_s)
 
     def _ask(self, ask: Callable[..., Promise[Answers]], question: Unsent, within_s: float) -> Promise[Answers]:
         """Ask the engines of all hosts. `ask` is a method of `Questions`."""
