@@ -6,6 +6,7 @@ from typing import Any, NamedTuple
 from ..messages import cluster_actor
 from ..requests import DescribeHealth
 from ..system import ActorError, Promise
+from ..system.promise import failed_promise
 from .condition_words import NO_ANSWER_KIND
 from .document import nearest
 from .hosts.group import SimulatedHosts
@@ -58,8 +59,7 @@ class StatusReader:
         try:
             asked = stage.system.ask_later(cluster_actor(self._cluster), DescribeHealth())
         except ActorError as error:
-            asked = Promise()
-            asked.fail(error)
+            asked = failed_promise(error)
         self._asked, self._due_ns = asked, stage.now_ns + MAX_STATUS_WAIT_NS
         asked.on_settled(self._take_answer)
         return asked

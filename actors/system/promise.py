@@ -90,6 +90,13 @@ class Promise[T = Any]:
         raise error
 
 
+def failed_promise(error: BaseException) -> Promise:
+    """Return a promise that is already resolved with this error."""
+    promise = Promise()
+    promise.fail(error)
+    return promise
+
+
 class CallersPromise[T = Any](Promise[T]):
     """The answer to a request. Its callbacks belong to the caller, so they must not crash the actor that answers."""
 

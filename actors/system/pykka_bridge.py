@@ -10,7 +10,7 @@ lazy from pykka._envelope import Envelope
 
 from ..crashes import record_crash
 from .errors import AskInHandler
-from .promise import Promise
+from .promise import Promise, failed_promise
 lazy from .actor import Actor
 lazy from .cell import Cell
 lazy from .context import Context
@@ -57,9 +57,7 @@ def error_for_caller(name: str, actor: Actor, error: Exception) -> Promise:
         pykka_logger.info("Exception returned from %s to caller:", actor._pykka_actor, exc_info=error)
     else:
         _logger.info("exception returned to the caller name=%s", name, exc_info=error)
-    failed = Promise()
-    failed.fail(error)
-    return failed
+    return failed_promise(error)
 
 
 def handles_own_failures(plain: pykka.Actor) -> bool:
