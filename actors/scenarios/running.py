@@ -12,24 +12,7 @@ from ..system import Event
 from .chaos import play_chaos
 from .document import WrongScenario
 from .existing_cluster import check_outside
-from .format import (
-    HOSTS_NEED_VIRTUAL_CLOCK,
-    Breakage,
-    ClusterSettings,
-    Delay,
-    Drain,
-    Expectation,
-    NewNode,
-    Read,
-    Rebalance,
-    Repeat,
-    Rollback,
-    Scenario,
-    Shares,
-    Step,
-    VolumeRestore,
-    VolumeUse,
-)
+from .format import CHECKS, HOSTS_NEED_VIRTUAL_CLOCK, Breakage, Repeat, Scenario, Shape, Step, VolumeRestore
 from .quantities import ns_of
 from .simulation import Simulation
 from .stage import Door, ScenarioFailed
@@ -37,6 +20,8 @@ from .tracing import Messages, Sent
 
 TAIL = 12
 """The number of events before a failure that are reported."""
+_OTHER_METHODS: dict[type, str] = {Breakage: "break_part", VolumeRestore: "restore_volume"}
+"""The methods that are not named after their verb, by the type of their argument."""
 
 
 class Failure(msgspec.Struct, frozen=True, kw_only=True):
@@ -273,47 +258,17 @@ def _carry_out(sim: Simulation, step: Step) -> None:
         words["for_"] = step.for_
     if step.within is not None:
         words["within"] = step.within
-    match verb, argument:
-        case "delay", Delay():
-            sim.delay(argument.by, jitter=argument.jitter, links=argument.links, **words)
-        case (("loss" | "duplicate" | "reorder"), Shares()):
-            getattr(sim, verb)(argument.share, links=argument.links, **words)
-        case "add", NewNode():
-            sim.add(argument.name, capacity=argument.capacity, **words)
-        case "drain", Drain():
-            sim.drain(
-                argument.of,
-                max_parallel=argument.max_parallel,
-                deadline=argument.deadline,
-                move_volumes=argument.move_volumes,
-                **words,
-            )
-        case "deploy", _ if step.project is not None:
-            sim.deploy_project(step.project, **words)
-        case "restore", VolumeRestore():
-            sim.restore_volume(argument.volume, on=argument.on, accept_loss=argument.accept_loss, **words)
-        case _, Rollback():
-            getattr(sim, verb)(argument.of, to_release=argument.to_release, confirm=argument.confirm, **words)
-        case "use_volume", VolumeUse():
-            sim.use_volume(argument.volume, argument.node, accept_loss=argument.accept_loss)
-        case "break", Breakage():
-            sim.break_part(argument.of, argument.part, argument.fault, to=argument.to, **words)
-        case "settings", ClusterSettings():
-            sim.settings(preemption=argument.preemption, replace_after_s=argument.replace_after_s)
-        case "rebalance", Rebalance():
-            sim.rebalance(argument.max_moves, max_parallel=argument.max_parallel, **words)
-        case "read", Read():
-            sim.read(argument.key, via=argument.via, **words)
-        case (("disk" | "engine" | "clock"), _):
-            getattr(sim, verb)(**{name: value for name, value in _fields(argument) if value is not None}, **words)
-        case "sometimes", _:
-            sim._play_sometimes(str(step), step.condition or argument, step.for_)
-        case (("eventually" | "never" | "expect"), _):
-            wanted = argument if isinstance(argument, Expectation) else step.condition
-            getattr(sim, verb)(wanted, **words)
-        case _:
-            getattr(sim, verb)(argument, **words)
-
-
-def _fields(struct: msgspec.Struct) -> list[tuple[str, Any]]:
-    return [(name, getattr(struct, name)) for name in struct.__struct_fields__]
+    method = getattr(sim, _OTHER_METHODS.get(type(argument), verb))
+    if verb == "sometimes":
+        sim._play_sometimes(str(step), step.condition or argument, step.for_)
+    elif verb in CHECKS:
+        method(step.condition or argument, **words)
+    elif step.project is not None:
+        sim.deploy_project(step.project, **words)
+    elif isinstance(argument, Shape):
+        # The fields have the names of the method's parameters, except for `of`, which is always the first.
+        fields = {name: value for name, value in msgspec.structs.asdict(argument).items() if value is not None}
+        targets = [fields.pop("of")] if "of" in fields else []
+        method(*targets, **fields, **words)
+    else:
+        method(argument, **words)
