@@ -34,12 +34,11 @@ def play_chaos(sim: Simulation, chaos: Chaos) -> None:
     """Inject faults for `chaos.for_`, while clients read and write, if there are any. Then end all faults, and wait
     until the cluster settles."""
     end_ns = sim.now_ns + ns_of(chaos.for_)
-    clients = [_Client(sim, number, chaos.clients) for number in range(chaos.clients)]
-    if clients:
+    if chaos.clients:
         existing = [service.name for service in sim.view.services]
         sim._client_services = [key for key in KEYS if key not in existing]
-    for client in clients:
-        client.begin(end_ns)
+    for client in range(chaos.clients):
+        _Client(sim, client, chaos.clients, end_ns).act_later()
     number, node_count = 0, len(sim.names())
     random = Random(f"chaos/{sim.seed}")
     verbs, weights = list(chaos.faults), list(chaos.faults.values())
@@ -126,21 +125,18 @@ def _clock_fault(random: Random) -> dict[str, Any]:
 class _Client:
     """Write and read repeatedly, until the random faults end."""
 
-    def __init__(self, sim: Simulation, number: int, many: int) -> None:
+    def __init__(self, sim: Simulation, number: int, many: int, until_ns: int) -> None:
         self._sim = sim
         self._many = many
         self._name = f"client {number}"
         self._random = Random(f"client/{sim.seed}/{number}")
         self._number = number
         self._count = 0
-        self._until_ns = 0
-
-    def begin(self, until_ns: int) -> None:
         self._until_ns = until_ns
-        self._sim.later(self._pause_ns(), self._act)
 
-    def _pause_ns(self) -> int:
-        return round(self._random.uniform(0.2, 2.0) * CLIENT_PAUSE_NS)
+    def act_later(self) -> None:
+        pause_ns = round(self._random.uniform(0.2, 2.0) * CLIENT_PAUSE_NS)
+        self._sim.later(pause_ns, self._act)
 
     def _act(self) -> None:
         sim = self._sim
@@ -152,9 +148,6 @@ class _Client:
             # A different value each time, so that each read identifies its write.
             value = self._count * self._many + self._number
             sim.begin_write({key: value}, f"{self._name}.{self._count}", 3.0)
-        else:
-            names = sim.names()
-            node = self._random.choice(names) if names else None
-            if node is not None:
-                sim.begin_read(key, node, f"{self._name}.{self._count}")
-        sim.later(self._pause_ns(), self._act)
+        elif names := sim.names():
+            sim.begin_read(key, self._random.choice(names), f"{self._name}.{self._count}")
+        self.act_later()

@@ -87,9 +87,9 @@ class Expression:
             raise WrongExpression(f"not a condition: {error.msg}", max(0, (error.offset or 1) - 1)) from None
         except RecursionError:
             raise WrongExpression("nested too deeply; split the condition") from None
+        except WrongExpression:
+            raise
         except (ValueError, MemoryError) as error:
-            if isinstance(error, WrongExpression):
-                raise
             raise WrongExpression(f"not a condition: {error}") from None
 
     def __call__(self, view: Any) -> Any:
@@ -104,9 +104,7 @@ def _compiled(tree: ast.Expression, values: tuple[str, ...]) -> Callable[..., An
     """Compile a condition into a function whose parameters are `values`."""
     names = [ast.arg(arg=name) for name in values]
     body = _Guarded().visit(tree).body
-    made = ast.Expression(
-        ast.Lambda(ast.arguments(posonlyargs=[], args=names, kwonlyargs=[], kw_defaults=[], defaults=[]), body)
-    )
+    made = ast.Expression(ast.Lambda(ast.arguments(args=names), body))
     code = compile(ast.fix_missing_locations(made), "<condition>", "eval")
     functions = {**_FUNCTIONS, "_times": _times, "_remainder": _remainder, "__builtins__": {}}
     evaluate: Callable[..., Any] = eval(code, functions)

@@ -8,7 +8,7 @@ from typing import Annotated, Any, Literal
 import msgspec
 from msgspec import Meta
 
-from ..faults.targets import GROUPS as GROUPS, SHAPES as SHAPES
+from ..faults.targets import GROUPS as GROUPS
 from .quantities import Duration, Moment, Share
 
 _SEVERAL = ["minority", "majority", "all", "random"]

@@ -39,7 +39,6 @@ from .format import (
     Breakage,
     Chaos,
     ClusterShape,
-    Expectation,
     NewNode,
     Project,
     RaftShape,
@@ -86,6 +85,7 @@ class _Reader:
 
     def __init__(self, document: Document, running: Sequence[str] | None, running_hosts: Sequence[str]) -> None:
         self.document = document
+        self._wrong = document.wrong
         self.running = running
         self.running_hosts = running_hosts
         self.nodes: list[str] = []
@@ -112,7 +112,6 @@ class _Reader:
             if key not in SECTIONS:
                 self._wrong((key,), f"unknown section {key!r}{nearest(key, SECTIONS)}", key=True)
         cluster = self._field(value, "cluster", ClusterShape, ClusterShape())
-        cluster = ClusterShape() if cluster is _WRONG else cluster
         self._timeouts(cluster.raft)
         # Even if the cluster contains errors, so that they cause no others.
         said = value.get("cluster")
@@ -130,8 +129,8 @@ class _Reader:
         scenario = Scenario(
             title=self._title(value),
             about=str(self._field(value, "about", str, "")).strip(),
-            seed=self._seed(value),
-            clock="virtual" if clock is _WRONG else clock,
+            seed=self._field(value, "seed", int | None, None),
+            clock=clock,
             cluster=cluster,
             always=self._always(value, conditions),
             conditions=tuple(conditions),
@@ -155,9 +154,6 @@ class _Reader:
                 hint = nearest(service, self._specs) if self._specs else ""
                 self._wrong(("cluster", "start_times", service), f"no step deploys {service!r}{hint}", key=True)
 
-    def _wrong(self, path: Path, message: str, *, key: bool = False) -> None:
-        self.document.wrong(path, message, key=key)
-
     # -- sections
 
     def _title(self, value: dict[str, Any]) -> str:
@@ -167,15 +163,12 @@ class _Reader:
             self._wrong((), "the version is missing; add `version: 1`")
         elif value["version"] != VERSION or isinstance(value["version"], bool):
             self._wrong(("version",), f"this version of Raftyard supports version {VERSION}")
-        title = self._field(value, "scenario", str, "")
-        return "" if title is _WRONG else str(title)
-
-    def _seed(self, value: dict[str, Any]) -> int | None:
-        seed = self._field(value, "seed", int | None, None)
-        return None if seed is _WRONG else seed
+        return str(self._field(value, "scenario", str, ""))
 
     def _field(self, value: dict[str, Any], name: str, kind: Any, default: Any) -> Any:
-        return self._convert(value[name], kind, (name,)) if name in value else default
+        """Convert a section, or return the default if it is missing or wrong."""
+        converted = self._convert(value[name], kind, (name,)) if name in value else default
+        return default if converted is _WRONG else converted
 
     def _hosts(self, cluster: dict[str, Any], *, is_live: bool) -> None:
         """Note the separate hosts, and check that the other settings suit them."""
@@ -379,7 +372,7 @@ class _Reader:
             case _ if verb in CHECKS:
                 if isinstance(argument, str):
                     return self._condition(argument, path)
-                return self._expectation(argument, path)
+                self._expected_nodes(argument.roles, argument.leader, path)
         return None
 
     def _parts(self, verb: str, said: Any, path: Path) -> None:
@@ -391,12 +384,7 @@ class _Reader:
             for target in said:
                 self._target(target, (*path, target), key=True)
         if verb in CHECKS:
-            roles, leader = said.get("roles"), said.get("leader")
-            if isinstance(roles, dict):
-                for node in roles:
-                    self._node(node, (*path, "roles", node), key=True)
-            if isinstance(leader, str):
-                self._node(leader, (*path, "leader"))
+            self._expected_nodes(said.get("roles"), said.get("leader"), path)
 
     def _needs(self, verb: str, path: Path, *, key: bool = False) -> None:
         """Report an error if the cluster lacks the part that this verb's faults apply to."""
@@ -434,12 +422,12 @@ class _Reader:
             )
             return _WRONG
 
-    def _expectation(self, expected: Expectation, path: Path) -> Any:
-        for node in expected.roles or ():
-            self._node(node, (*path, "roles", node), key=True)
-        if expected.leader is not None:
-            self._node(expected.leader, (*path, "leader"))
-        return None
+    def _expected_nodes(self, roles: object, leader: object, path: Path) -> None:
+        if isinstance(roles, dict):
+            for node in roles:
+                self._node(node, (*path, "roles", node), key=True)
+        if isinstance(leader, str):
+            self._node(leader, (*path, "leader"))
 
     # -- names
 
@@ -658,12 +646,10 @@ class _Reader:
             for name, field in fields.items()
             if name in value
         }
-        for name, field in fields.items():
-            if field.required and name not in value:
-                self._wrong(path, f"{name!r} is missing")
-        if any(item is _WRONG for item in found.values()) or any(
-            f.required and f.name not in found for f in fields.values()
-        ):
+        missing = [name for name, field in fields.items() if field.required and name not in value]
+        for name in missing:
+            self._wrong(path, f"{name!r} is missing")
+        if missing or any(item is _WRONG for item in found.values()):
             return _WRONG
         return kind(**found)
 

@@ -38,7 +38,6 @@ class Picture:
         self.now = now
         self._kinds = dict(kinds)
         names = {node["address"]: node["id"] for node in answer["nodes"]}
-        self._names: dict[str, str] = names
         self.leader: str | None = names.get(answer["leader"], answer["leader"])
         self.nodes = [_NodePicture(names[node["address"]], node["stats"], names) for node in answer["nodes"]]
         self.services = [_ServicePicture(service, names) for service in answer["services"]]
@@ -47,7 +46,7 @@ class Picture:
             for service in self.services:
                 service.discount_nodes(down, has_leader=self.leader is not None and self.leader not in down)
         self.links = [
-            _LinkPicture(names.get(source, source), names.get(target, target), not up)
+            LinkView(names.get(source, source), names.get(target, target), not up)
             for source, row in answer["connections"].items()
             for target, up in row.items()
         ]
@@ -115,12 +114,3 @@ class _ServicePicture:
         if not has_leader:
             self.pending += self.placed - alive
             self.placed, self.on = alive, {node: count for node, count in self.on.items() if node not in down}
-
-
-class _LinkPicture:
-    __repr__ = make_repr(LinkView)
-
-    def __init__(self, source: str, target: str, cut: bool) -> None:
-        self.source = source
-        self.target = target
-        self.cut = cut

@@ -142,11 +142,11 @@ def _fewer_faults(scenario: Scenario) -> list[Scenario]:
     return found
 
 
-def as_yaml(scenario: Scenario, seed: int, about: str = "") -> str:
+def as_yaml(scenario: Scenario, seed: int) -> str:
     """The scenario as a file that can be run again."""
     head: dict[str, Any] = {"scenario": scenario.title, "version": 1, "seed": seed, "clock": scenario.clock}
-    if about or scenario.about:
-        head["about"] = about or scenario.about
+    if scenario.about:
+        head["about"] = scenario.about
     cluster = msgspec.to_builtins(scenario.cluster)
     if cluster:
         head["cluster"] = cluster

@@ -5,6 +5,7 @@ The protocols define the vocabulary. `inside.py` implements them by reading the 
 """
 
 from collections.abc import Callable, Sequence
+from dataclasses import dataclass
 from typing import Protocol
 
 
@@ -50,7 +51,8 @@ class ServiceView(Protocol):
     """The mean usage of a replica by metric, as last reported to the leader."""
 
 
-class LinkView(Protocol):
+@dataclass(eq=False)
+class LinkView:
     """One direction between two nodes."""
 
     source: str
@@ -96,7 +98,7 @@ class View(Protocol):
 
 
 def make_repr(protocol: type) -> Callable[..., str]:
-    """Make a `__repr__` that shows the fields of NodeView, ServiceView or LinkView."""
+    """Make a `__repr__` that shows the fields of NodeView or ServiceView."""
 
     def show_fields(view: object) -> str:
         fields = [f"{name}={getattr(view, name)!r}" for name in protocol.__annotations__]

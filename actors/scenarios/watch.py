@@ -6,7 +6,6 @@ from typing import Any
 
 import msgspec
 
-from ..node import Node
 from ..raft.core import Raft
 from ..raft.events import Ready
 from ..raft.membership import name_of
@@ -135,7 +134,7 @@ class Watch:
         self._wire()
         self._gone += gone
         for checker in gone:
-            checker.gone()
+            checker.ended()
 
     @property
     def clusters(self) -> list[str]:
@@ -171,7 +170,8 @@ class Watch:
                 inside = self._insides.get(cluster)
                 node = None if inside is None else inside.member(member)
                 if node is not None and node.applied:
-                    self._look_at(node)
+                    for looked in self._looked[node.cluster]:
+                        looked(node)
         self._changed = {}
         if not self._is_live:
             self._check_conditions()
@@ -181,10 +181,6 @@ class Watch:
             why = condition()
             if why is not None:
                 raise PromiseBroken(name, why)
-
-    def _look_at(self, node: Node) -> None:
-        for looked in self._looked[node.cluster]:
-            looked(node)
 
     def passed(self, t_ns: int) -> None:
         """Called between steps of time."""

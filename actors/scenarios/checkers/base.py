@@ -53,7 +53,7 @@ class Checker:
         """An event was added to the event log."""
 
     def ended(self) -> None:
-        """The scenario has ended."""
+        """The scenario has ended, or a nested cluster has ended before it."""
 
     def why_impossible(self) -> str | None:
         """Say why this cluster could not have violated the property whatever happened, and what to do. Such a scenario
@@ -63,10 +63,6 @@ class Checker:
     def why_unexercised(self) -> str | None:
         """Say why the steps gave the property no occasion to be violated. This is reported with the result."""
         return None
-
-    def gone(self) -> None:
-        """The nested cluster has ended before the scenario. Check what it has done until then."""
-        self.ended()
 
     def is_new(self, node: Node) -> bool:
         """Check whether this node has applied more entries than any node before. Raft guarantees that the other nodes
@@ -87,9 +83,7 @@ class Checker:
 class ReplicaChecker(Checker):
     """The base class for properties of replicas. Such a property is only exercised if a replica was placed."""
 
-    def __init__(self, inside: Inside, history: History) -> None:
-        super().__init__(inside, history)
-        self._has_seen_replicas = False
+    _has_seen_replicas = False
 
     def happened(self, event: Event) -> None:
         self._has_seen_replicas |= event.kind == "tasks-placed"

@@ -2,6 +2,7 @@
 
 import numpy as np
 
+from ...node import Node
 from ...state.machine import ClusterState
 from ...state.queries.waiting_reasons import is_held_up
 from ...state.values.task_states import TaskState
@@ -22,7 +23,6 @@ class NoReplicaLost(ReplicaChecker):
     def __init__(self, inside: Inside, history: History) -> None:
         super().__init__(inside, history)
         self._missing: dict[str, int] = {}
-        self._progress: tuple[str, int, int] = ("", 0, 0)
 
     def passed(self, t_ns: int) -> None:
         """Record which replicas are missing and since when, and fail if any has been missing for too long."""
@@ -34,29 +34,20 @@ class NoReplicaLost(ReplicaChecker):
     def _look(self) -> list[str]:
         leader = self.inside.leader
         node = None if leader is None else self.inside.member(leader)
-        if leader is None or node is None or not node.raft.is_leader or not self._can_decide(leader):
+        if node is None or not node.raft.is_leader or not self._can_decide(node):
             return []
         return [*_not_placed(node.state), *self._not_run(node.state)]
 
-    def _can_decide(self, leader: str) -> bool:
+    def _can_decide(self, leader: Node) -> bool:
         """Check whether the leader hears from a majority. Otherwise, it will step down, and nothing can be agreed on
         until then."""
-        voters = [name for name in self.inside.names() if self._is_voter(leader, name)]
-        heard = [
-            name
-            for name in voters
-            if name == leader
-            or (
-                self.inside.member(name) is not None
-                and not self.inside.is_cut(leader, name)
-                and not self.inside.is_cut(name, leader)
-            )
-        ]
+        voters = [name for name in self.inside.names() if leader.raft.membership.names.is_voter(name)]
+        heard = [name for name in voters if name == leader.node or self._is_heard(name, leader.node)]
         return 2 * len(heard) > len(voters)
 
-    def _is_voter(self, leader: str, name: str) -> bool:
-        node = self.inside.member(leader)
-        return node is not None and node.raft.membership.names.is_voter(name)
+    def _is_heard(self, name: str, leader: str) -> bool:
+        is_cut = self.inside.is_cut(leader, name) or self.inside.is_cut(name, leader)
+        return self.inside.member(name) is not None and not is_cut
 
     def _not_run(self, state: ClusterState) -> list[str]:
         """Replicas that count as running on a node whose agent does not run them."""

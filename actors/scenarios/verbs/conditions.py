@@ -18,7 +18,7 @@ from ..operator_view import OperatorView, Status, StatusReader, Subject
 from ..quantities import ns_of
 from ..stage import CLUSTER, Fault, Stage, StepFailed
 from ..views import ServiceView, View
-from ..watch import NOTHING_CHECKED
+from ..watch import NOTHING_CHECKED, Condition
 from .truth_values import describe_fixed_result, find_fixed_part
 from .view_before_fault import ViewBeforeFault
 
@@ -222,13 +222,11 @@ class ConditionVerbs(Stage):
             return f"the condition became true; {self._describe_state(check)}" if holds else None
 
         def why_vacuous() -> str | None:
-            self._warn_if_not_begun("never", check)
-            self._warn_if_trivial("never", check)
             if was_evaluated or unclear is None:
                 return self._why_vacuous(check)
             return f"{unclear}, not even once, so {NOTHING_CHECKED}"
 
-        held = self._demand_lasting(f"never: {check}", why, why_vacuous)
+        held = self._demand_lasting("never", check, why, why_vacuous)
         if for_ is not None:
             self.later(ns_of(for_), held.undo)
         return held
@@ -236,13 +234,7 @@ class ConditionVerbs(Stage):
     def always(self, /, wanted: Wanted | None = None, **expected: Any) -> Fault:
         """From now on, the condition must stay true. The check lasts until the returned object is undone."""
         check = self._prepare(wanted, expected)
-
-        def why_vacuous() -> str | None:
-            self._warn_if_not_begun("always", check)
-            self._warn_if_trivial("always", check)
-            return self._why_vacuous(check)
-
-        return self._demand_lasting(f"always: {check}", lambda: self._why_not(check), why_vacuous)
+        return self._demand_lasting("always", check, lambda: self._why_not(check), lambda: self._why_vacuous(check))
 
     def sometimes(
         self, /, wanted: Wanted | None = None, *, for_: str | float | None = None, **expected: Any
@@ -292,9 +284,16 @@ class ConditionVerbs(Stage):
             self.later(for_ns, watched.undo)
         return Sometimes(watched.undo, name, lambda: has_held)
 
-    def _demand_lasting(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
+    def _demand_lasting(self, verb: str, check: _Check, why: Condition, why_vacuous: Condition) -> Fault:
         """Watch a `never` or `always`, which has to outlast the faults that it is about."""
-        watched, number = self._demand(name, why, why_vacuous), self.new_number()
+
+        def judge_at_end() -> str | None:
+            self._warn_if_not_begun(verb, check)
+            self._warn_if_trivial(verb, check)
+            return why_vacuous()
+
+        name = f"{verb}: {check}"
+        watched, number = self._demand(name, why, judge_at_end), self.new_number()
         self._early_checks.begin_lasting(number, name)
 
         def release() -> None:
@@ -303,7 +302,7 @@ class ConditionVerbs(Stage):
 
         return Fault(release)
 
-    def _demand(self, name: str, why: Callable[[], str | None], why_vacuous: Callable[[], str | None]) -> Fault:
+    def _demand(self, name: str, why: Condition, why_vacuous: Condition) -> Fault:
         """Watch a condition until the returned Fault is undone. `name` includes the condition's text, because each
         condition is a separate property."""
         number = self.watch.demand(name, self._here(why), why_vacuous=self._here(why_vacuous))

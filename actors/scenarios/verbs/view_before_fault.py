@@ -8,7 +8,7 @@ from typing import Any
 from ..inside import Inside
 from ..operator_view import OperatorView, Status
 from ..stage import Stage
-from ..views import NodeView, ServiceView
+from ..views import LinkView, NodeView, ServiceView
 
 _UNKNOWN = "?"
 """A name that no node or service can have."""
@@ -40,9 +40,9 @@ class ViewBeforeFault:
             self._losses = operator.measure_losses()
 
     @property
-    def links(self) -> list[Any]:
+    def links(self) -> list[LinkView]:
         pairs = permutations([node.name for node in self.nodes], 2)
-        return [SimpleNamespace(source=a, target=b, cut=self.is_cut(a, b)) for a, b in pairs]
+        return [LinkView(a, b, self.is_cut(a, b)) for a, b in pairs]
 
     def node(self, name: str) -> Any:
         return next((node for node in self.nodes if node.name == name), self._missing_node)
