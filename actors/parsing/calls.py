@@ -13,6 +13,7 @@ from ..state.services.call_names import derive_name
 from ..state.specs.bounds import MAX_REPLICAS, Count, between
 from ..state.specs.service import NestedCluster
 from ..state.values.commands import ServiceRequest
+from .compose.values import kind_of
 from .errors import InvalidCall, refuse_unknown
 from .names import check_cluster, service_name
 
@@ -180,16 +181,6 @@ def _whole(value: object, path: str, *, least: int) -> int:
 
 def _kind(value: object) -> str:
     """Name the type of a JSON value in simple terms."""
-    match value:
-        case None:
-            return "null"
-        case bool():
-            return "true" if value else "false"
-        case int() | float():
-            return f"the number {value}" if abs(value) < 10**20 else "a number"
-        case str():
-            return f"the string {value[:40]!r}"
-        case list() | tuple():
-            return "a list"
-        case _:
-            return "an object"
+    if isinstance(value, int | float) and not isinstance(value, bool):
+        return f"the number {value}" if abs(value) < 10**20 else "a number"
+    return "null" if value is None else kind_of(value)

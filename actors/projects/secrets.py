@@ -67,8 +67,9 @@ def add_contents(document: dict[str, Any], variables: Mapping[str, str | None]) 
             if "file" in given:
                 path = Path(str(given["file"]))
                 defined[name] = {**reported, **definition_of(_read(path, name, kind))}
-                if os.access(path, os.X_OK):
-                    _make_executable([entry for entry in entries if entry["source"] == name])
+                if os.access(path, os.X_OK):  # A script has to remain executable.
+                    for entry in [entry for entry in entries if entry["source"] == name]:
+                        entry.setdefault("mode", 0o555)
             elif "environment" in given:
                 value = variables.get(str(given["environment"]))
                 if value is None:
@@ -113,9 +114,3 @@ def definition_of(content: bytes) -> Mapping[str, Any]:
         return {"content": content.decode()}
     except UnicodeDecodeError:
         return {"content": base64.b64encode(content).decode(), "x-raftyard": {"is_base64": True}}
-
-
-def _make_executable(entries: list[dict[str, Any]]) -> None:
-    """Give the references to a secret or config a mode with which a script remains executable."""
-    for entry in entries:
-        entry.setdefault("mode", 0o555)

@@ -7,7 +7,6 @@ from ..errors import InvalidCall
 from .notes import Notes
 from .values import kind_of
 
-"""The prefix of the paths in warnings about jobs."""
 _ON_SCHEDULE = 'move it to services, with x-raftyard: {mode: cron, schedule: "…"} instead of triggers'
 _ON_REQUEST = "move it to services, with a profile instead of triggers, and start it with `raftyard run`"
 

@@ -147,9 +147,9 @@ def _hosts(given: object, path: str) -> list[str]:
     return found
 
 
-def read_ports(given: object, *, is_kept: bool = False) -> list[dict[str, Any]]:
+def read_ports(given: object) -> list[dict[str, Any]]:
     """Read the `ports` of a service with one replica, in either syntax. Raises InvalidCall."""
-    return list(_ports(given, "ports", Draft("", "", ""), Notes(), is_kept=is_kept))
+    return list(_ports(given, "ports", Draft("", "", ""), Notes(), is_kept=False))
 
 
 def _ports(given: object, path: str, draft: Draft, notes: Notes, *, is_kept: bool) -> Iterator[dict[str, Any]]:

@@ -10,7 +10,7 @@ from .values import boolean, items, text, texts
 
 KEYS = ("depends_on", "links", "volumes_from")
 _NAMESPACES = ("network_mode", "ipc", "pid")
-_CONDITIONS = {
+CONDITIONS = {
     "service_started": "started",
     "service_healthy": "healthy",
     "service_completed_successfully": "completed",
@@ -130,10 +130,10 @@ class Relations:
             if wanted.get("required") is False:
                 self._notes.ignore(f"{at}.required", "the service also waits if this dependency fails")
             condition = wanted.get("condition") or "service_started"
-            if condition not in _CONDITIONS:
-                hint = did_you_mean(condition, _CONDITIONS, f"use {', '.join(_CONDITIONS)}")
+            if condition not in CONDITIONS:
+                hint = did_you_mean(condition, CONDITIONS, f"use {', '.join(CONDITIONS)}")
                 raise InvalidCall(f"{at}.condition", f"unknown condition {str(condition)[:100]}", hint)
-            yield self._full(str(name), at), _CONDITIONS[condition]
+            yield self._full(str(name), at), CONDITIONS[condition]
 
     def _links(self, name: str) -> Iterator[tuple[str, str]]:
         """Read links such as `["db", "db:database"]`. Yields each linked service, and the name by which this one knows

@@ -18,6 +18,7 @@ from ..yaml_document import dump
 from .document import read_stack
 from .extensions import OURS
 from .pre_start import NOT_IN_STEPS
+from .relations import CONDITIONS
 from .written_resources import WrittenResources
 
 MOST_SERVICES = 100
@@ -30,11 +31,7 @@ _SAME = (
     *("cap_add", "cap_drop", "group_add", "security_opt", "sysctls", "dns", "expose", "devices", "ulimits"),
 )
 """Fields with the same name and value in Compose."""
-_CONDITIONS = {
-    "started": "service_started",
-    "healthy": "service_healthy",
-    "completed": "service_completed_successfully",
-}
+_CONDITIONS = {ours: theirs for theirs, ours in CONDITIONS.items()}
 _RESTARTS = {"any": "always", "none": "no", "on-failure": "on-failure"}
 
 
