@@ -110,7 +110,6 @@ class _Losses:
 
     def __init__(self, project: Project, rows: Sequence[Verdicts], change: ChangeProject) -> None:
         self._project = project
-        self._rows = rows
         self._has_majority = len(project.surroundings.hosts) >= 3
         self._lost = {data.volume: data for row in rows for data in row.data.values() if data.verdict == "lost"}
         read_only = self._make_read_only([*project.specs])

@@ -1,6 +1,7 @@
 """WaitingCallers: the callers of a front door, each of which gets an answer or, when its time is up, an error."""
 
 from collections.abc import Callable
+from dataclasses import dataclass
 
 from ..errors import RaftyardError
 from ..protocol.specs import Message
@@ -16,18 +17,16 @@ class Late(Message, frozen=True, kw_only=True, gc=False):
     caller: int
 
 
+@dataclass(slots=True, eq=False)
 class Caller:
     """Somebody who waits for an answer until `due_s`."""
 
-    __slots__ = ("due_s", "number", "promise", "timer", "withdraw", "within_s")
-
-    def __init__(self, number: int, promise: Promise, due_s: float, within_s: float, withdraw: Withdraw) -> None:
-        self.number = number
-        self.promise = promise
-        self.due_s = due_s
-        self.within_s = within_s
-        self.withdraw = withdraw
-        self.timer: Timer | None = None
+    number: int
+    promise: Promise
+    due_s: float
+    within_s: float
+    withdraw: Withdraw
+    timer: Timer | None = None
 
 
 class WaitingCallers(dict[int, Caller]):
