@@ -5,7 +5,8 @@ from raftyard.actors.scenarios import Simulation
 
 # These are lazy, because the pytest plugin is in this package, and is part of every pytest run.
 lazy from .campaign import Campaign as Campaign, run_campaign as run_campaign
-lazy from .checkers import CHECKERS as CHECKERS, Checker as Checker, PromiseBroken as PromiseBroken
+lazy from .checkers.base import Checker as Checker, PromiseBroken as PromiseBroken
+lazy from .checkers.registry import CHECKERS as CHECKERS
 lazy from .document import Mistake as Mistake, WrongScenario as WrongScenario
 lazy from .format import Scenario as Scenario
 lazy from .library import describe_stories as describe_stories, find_scenario as find_scenario, stories as stories

@@ -22,7 +22,7 @@ from ..parsing.wrong_types import describe_error, either
 from ..parsing.yaml_document import Document, InvalidYaml, Mistake, Path
 from ..state.specs.service import ServiceSpec
 from ..storage.text_files import read_text
-from .checkers import CHECKERS
+from .checkers.registry import CHECKERS
 from .document import WrongScenario, nearest
 from .expressions import Expression, WrongExpression
 from .format import (

@@ -4,7 +4,7 @@ from typing import Any
 
 import msgspec
 
-from .checkers import CHECKERS
+from .checkers.registry import CHECKERS
 from .format import EFFECTS, FOR_ALL, MODIFIERS, RANDOM_FAULTS, VERBS, Chaos, ClusterShape
 
 _TEMPLATE = "#/$defs/{name}"

@@ -4,7 +4,7 @@ import shlex
 
 from ..parsing.printable import printable
 from ..system import Event
-from .checkers import CHECKERS
+from .checkers.registry import CHECKERS
 from .checkers.sometimes import describe_run
 from .quantities import text_of
 from .running import Outcome

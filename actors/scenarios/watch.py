@@ -10,7 +10,8 @@ from ..raft.core import Raft
 from ..raft.events import Ready
 from ..raft.membership import name_of
 from ..system import Event
-from .checkers import CHECKERS, Checker, PromiseBroken
+from .checkers.base import Checker, PromiseBroken
+from .checkers.registry import CHECKERS
 from .environment import Recorder
 from .histories import History
 from .inside import Inside
