@@ -6,19 +6,18 @@
 An app is ordinary WSGI code that blocks until it has an answer. If an answer takes longer, an exception ends the
 processing, and the request is processed again from the beginning once the answer has arrived. Questions that were
 asked before get the same answer as the first time, so nothing is asked twice. Code between two questions must
-therefore be safe to repeat; where it is not, `without_deferring` makes it wait in its thread.
+therefore be safe to repeat.
 """
 
 import threading
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from heapq import heappop, heappush
 from itertools import count
 from typing import Any, Protocol, cast
 
 from raftyard.actors.real_time import monotonic
 
-__all__ = ["Deadlines", "Deferred", "Passes", "is_served", "same_caller", "wait_for", "without_deferring"]
+__all__ = ["Deadlines", "Deferred", "Passes", "is_served", "same_caller", "wait_for"]
 
 
 BRISK_S = 0.025
@@ -65,7 +64,6 @@ class Passes:
     def __init__(self) -> None:
         self._asked: list[tuple[Settling | Exception, float]] = []
         self._next = 0
-        self.may_defer = True
         self.caller: object = None
         """Who has sent the request, according to the first pass."""
 
@@ -86,9 +84,9 @@ class Passes:
         if isinstance(answer, Exception):
             raise answer
         left_s = deadline - monotonic()
-        if _is_settled(answer, min(left_s, BRISK_S) if self.may_defer else left_s):
+        if _is_settled(answer, min(left_s, BRISK_S)):
             return answer
-        if self.may_defer and left_s > BRISK_S:
+        if left_s > BRISK_S:
             raise Deferred(answer, deadline)
         # Stored, so that a later pass does not get an answer that this one did without.
         late = TimeoutError(f"no answer within {within_s:g} s")
@@ -120,21 +118,6 @@ def same_caller[T](find: Callable[[], T]) -> T:
     if passes.caller is None:
         passes.caller = find()
     return cast("T", passes.caller)
-
-
-@contextmanager
-def without_deferring() -> Iterator[None]:
-    """Within this block, wait for answers in the current thread instead of deferring the request. This is for code that
-    holds a lock."""
-    passes: Passes | None = getattr(_thread, "passes", None)
-    if passes is None:
-        yield
-        return
-    passes.may_defer = False
-    try:
-        yield
-    finally:
-        passes.may_defer = True
 
 
 def _begin(ask: Callable[[], Settling], within_s: float) -> tuple[Settling | Exception, float]:

@@ -3,21 +3,12 @@
 import logging
 from collections import deque
 from threading import Lock, Thread
-from typing import Protocol
 
 from raftyard.actors.real_time import monotonic
 
+lazy from .connection import Channel
+
 log = logging.getLogger(__name__)
-
-
-class Task(Protocol):
-    """A connection with a request."""
-
-    def service(self) -> None:
-        """Process the request."""
-
-    def cancel(self) -> None:
-        """The request will not be processed."""
 
 
 class Pool:
@@ -26,7 +17,7 @@ class Pool:
 
     def __init__(self) -> None:
         self._lock = Lock()
-        self._waiting: deque[Task] = deque()
+        self._waiting: deque[Channel] = deque()
         self._idle: list[Lock] = []
         """For each idle thread, the lock that it waits for."""
         self._threads: list[Thread] = []
@@ -37,7 +28,7 @@ class Pool:
         for thread in self._threads:
             thread.start()
 
-    def add_task(self, task: Task) -> None:
+    def add_task(self, task: Channel) -> None:
         """Process a request as soon as a thread is free."""
         with self._lock:
             self._waiting.append(task)
@@ -65,7 +56,7 @@ class Pool:
             except BaseException:
                 log.exception("a request failed")
 
-    def _next(self, wakeup: Lock) -> Task | None:
+    def _next(self, wakeup: Lock) -> Channel | None:
         """Wait for the next request and return it. Returns None when the pool shuts down."""
         while True:
             with self._lock:

@@ -6,7 +6,7 @@ token. So does any later server with its data directory.
 
 import os
 import re
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator
 from contextlib import contextmanager, suppress
 from pathlib import Path
 from urllib.parse import urlsplit
@@ -34,7 +34,7 @@ def stored_token(data: Path | None, port: int) -> tuple[str, Path]:
     """Return the token, and the file that contains it while the server runs. With a data directory, the token is the
     same after a restart. Raises TokenNotStored, StorageBroken."""
     if data is None:
-        return token_urlsafe(32), _by_port(os.environ, port)
+        return token_urlsafe(32), _by_port(port)
     file = data / FILE
     if not file.exists():
         return _written(file, token_urlsafe(32)), file
@@ -55,7 +55,7 @@ def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
     Only enter the block once this server listens on the port. Otherwise, it could overwrite the token of another server
     that does.
     """
-    known = _by_port(os.environ, port)
+    known = _by_port(port)
     process = os.getpid()
     try:
         _written(known, token)
@@ -71,13 +71,12 @@ def findable_token(token: str, data: Path | None, port: int) -> Iterator[None]:
                 known.unlink()
 
 
-def find_token(url: str, environ: Mapping[str, str] | None = None) -> str | None:
+def find_token(url: str) -> str | None:
     """Find the token of a server on this machine that runs as the same user. It is never sent to other servers."""
     parts = urlsplit(url)
     if parts.hostname not in _LOCAL or parts.port is None:
         return None
-    environ = os.environ if environ is None else environ
-    return _read(_by_port(environ, parts.port)) or None
+    return _read(_by_port(parts.port)) or None
 
 
 def _network() -> str:
@@ -89,9 +88,9 @@ def _network() -> str:
         return ""
 
 
-def _by_port(environ: Mapping[str, str], port: int) -> Path:
+def _by_port(port: int) -> Path:
     """Return the path of the token file for the server on this port, in this process's network namespace."""
-    state = environ.get("XDG_STATE_HOME") or Path(environ.get("HOME") or Path.home()) / ".local/state"
+    state = os.environ.get("XDG_STATE_HOME") or Path(os.environ.get("HOME") or Path.home()) / ".local/state"
     return Path(state) / "raftyard" / "-".join(filter(None, ("token", str(port), _network())))
 
 
