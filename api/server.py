@@ -213,7 +213,7 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
         self.loop = loop
         self.deadlines = deadlines
         self.certificate = certificate
-        self.channel_class = _channel_class(certificate)
+        self.channel_class = Channel if certificate is None else EncryptableChannel
 
     def readable(self) -> bool:
         is_listening: bool = super().readable()
@@ -257,12 +257,6 @@ class _Listener(TcpWSGIServer):  # type: ignore[misc]
         self.close()
         for channel in tuple(self.active_channels.values()):
             channel.finish()
-
-
-def _channel_class(certificate: ServerCertificate | None) -> type[Channel]:
-    if certificate is None:
-        return Channel
-    return EncryptableChannel
 
 
 def _settle[T](done: Future[T], work: Callable[[], T]) -> None:

@@ -32,7 +32,8 @@ _MAX_TIME_NS = 2**63 - 1
 
 _WHOLE = {"type": "integer", "minimum": 0, "maximum": 10**18 - 1}
 _DURATION = {"type": "string", "pattern": DURATION, "examples": ["5s", "500ms"]}
-_LIMIT = {"type": "integer", "minimum": 1, "maximum": MAX_PAGE, "default": 100}
+_COUNT = {"type": "integer", "minimum": 1}
+_LIMIT = _COUNT | {"maximum": MAX_PAGE, "default": 100}
 
 PAGE = {"limit": _LIMIT, "offset": _WHOLE}
 EVENTS = {
@@ -137,22 +138,6 @@ def _log_range(req: Request) -> tuple[int | None, int | None]:
     return first, last
 
 
-def _last(req: Request) -> int:
-    """Read `?last=40`, which selects the newest entries of the log."""
-    last = _whole(req, "last", 0)
-    if not 1 <= last <= MAX_LOG_ENTRIES:
-        raise Malformed(f"last={last} is out of range", f"from 1 to {MAX_LOG_ENTRIES}")
-    return last
-
-
-def _hours(req: Request) -> int:
-    """Read `?hours=24`."""
-    hours = _whole(req, "hours", 0)
-    if not 1 <= hours <= MAX_HOURS:
-        raise Malformed(f"hours={hours} is out of range", f"from 1 to {MAX_HOURS}")
-    return hours
-
-
 def page(req: Request) -> Page:
     """Read `?limit=50&offset=100`."""
     if not req.query_string:
@@ -209,10 +194,15 @@ def _kinds(req: Request, known: Collection[str]) -> frozenset[str] | None:
 
 
 def _limit(req: Request) -> int:
-    limit = _whole(req, "limit", Page().limit)
-    if not 1 <= limit <= MAX_PAGE:
-        raise Malformed(f"limit={limit} is out of range", f"from 1 to {MAX_PAGE}")
-    return limit
+    return _count(req, "limit", MAX_PAGE, Page().limit)
+
+
+def _count(req: Request, name: str, most: int, default: int = 0) -> int:
+    """Read a number from 1 to `most`."""
+    count = _whole(req, name, default)
+    if not 1 <= count <= most:
+        raise Malformed(f"{name}={count} is out of range", f"from 1 to {most}")
+    return count
 
 
 def _whole(req: Request, name: str, default: int) -> int:
@@ -249,17 +239,19 @@ FIELDS = {
     "undo": Field(lambda req: _whole(req, "undo", 0), _WHOLE, is_filter=True),
     "to_version": Field(lambda req: _whole(req, "to_version", 0), _WHOLE, is_filter=True),
     "commit": Field(lambda req: req.get_param("commit") or "", {"type": "string", "pattern": COMMIT}),
-    "accept_loss": Field(lambda req: _flag(req, "accept_loss"), {"type": "boolean", "default": False}),
-    "as_sent": Field(lambda req: _flag(req, "as_sent"), {"type": "boolean", "default": False}),
-    "pull": Field(lambda req: _flag(req, "pull"), {"type": "boolean", "default": False}),
-    "no_check": Field(lambda req: _flag(req, "no_check"), {"type": "boolean", "default": False}),
-    "keep_stopped": Field(lambda req: _flag(req, "keep_stopped"), {"type": "boolean", "default": False}),
+    "accept_loss": Field(lambda req: flag(req, "accept_loss"), {"type": "boolean", "default": False}),
+    "as_sent": Field(lambda req: flag(req, "as_sent"), {"type": "boolean", "default": False}),
+    "pull": Field(lambda req: flag(req, "pull"), {"type": "boolean", "default": False}),
+    "no_check": Field(lambda req: flag(req, "no_check"), {"type": "boolean", "default": False}),
+    "keep_stopped": Field(lambda req: flag(req, "keep_stopped"), {"type": "boolean", "default": False}),
     "backup_within_s": Field(_backup_time, {"type": "number", "minimum": 0, "maximum": MAX_BACKUP_WITHIN_S}),
-    "sizes": Field(lambda req: _flag(req, "sizes"), {"type": "boolean", "default": True}),
+    "sizes": Field(lambda req: flag(req, "sizes"), {"type": "boolean", "default": True}),
     "nodes": Field(lambda req: _names(req, "nodes"), {"type": "string", "examples": ["node_1,node_2"]}, is_filter=True),
-    "hours": Field(_hours, {"type": "integer", "minimum": 1, "maximum": MAX_HOURS}),
+    "hours": Field(lambda req: _count(req, "hours", MAX_HOURS), _COUNT | {"maximum": MAX_HOURS}),
     "log": Field(_log_range, {"type": "string", "pattern": LOG, "examples": ["10..20"]}),
-    "last": Field(_last, {"type": "integer", "minimum": 1, "maximum": MAX_LOG_ENTRIES, "default": 20}),
+    "last": Field(
+        lambda req: _count(req, "last", MAX_LOG_ENTRIES), _COUNT | {"maximum": MAX_LOG_ENTRIES, "default": 20}
+    ),
 }
 
 
@@ -267,7 +259,7 @@ def log_query(
     req: Request, service: str | None, task: int | None, now_ns: int, stacks: tuple[str, ...] | None = None
 ) -> DescribeLogs:
     """Read `?tail=100&since=10m&search=TEXT&slot=2&previous=true`. `since` and `until` may also be times."""
-    text, search, is_previous = req.get_param("since"), req.get_param("search") or "", _flag(req, "previous")
+    text, search, is_previous = req.get_param("since"), req.get_param("search") or "", flag(req, "previous")
     until = req.get_param("until")
     is_narrowed = bool(search) or text is not None or until is not None
     tail = _tail(req, ALL_LINES if is_narrowed else DEFAULT_TAIL)
@@ -298,22 +290,13 @@ def _tail(req: Request, default: int) -> int:
     return ALL_LINES if req.get_param("tail", default="").lower() == "all" else _whole(req, "tail", default)
 
 
-def wants_pages(req: Request) -> bool:
-    """Read `?pages=true`."""
-    return _flag(req, "pages")
-
-
-def wants_errors(req: Request) -> bool:
-    """Read `?errors=true`."""
-    return _flag(req, "errors")
-
-
 def is_followed(req: Request) -> bool:
     """Read `?follow=true`."""
-    return _flag(req, "follow")
+    return flag(req, "follow")
 
 
-def _flag(req: Request, name: str) -> bool:
+def flag(req: Request, name: str) -> bool:
+    """Read a parameter such as `?errors=true`."""
     text = req.get_param(name, default="false")
     if text not in ("true", "false"):
         raise Malformed(f"{name}={text} is not supported", f"use {name}=true or {name}=false")

@@ -11,18 +11,15 @@ from ..formats.body import NEW_CLUSTER, invalid
 from ..formats.json_responses import answer
 from ..formats.query import PAGE, page
 from ..interface import Clusters, View
-from ..table import Resource
+from ..table import Resource, ResourceOfClusters
 
 
-class ClusterListResource(Resource):
+class ClusterListResource(ResourceOfClusters):
     """/clusters"""
 
     takes = {"POST": NEW_CLUSTER}
     gives = {"GET": ClusterList, "POST": ClusterView}
     asks = {"GET": PAGE}
-
-    def __init__(self, clusters: Clusters) -> None:
-        self._clusters = clusters
 
     def on_get(self, req: Request, resp: Response) -> None:
         """All clusters."""
@@ -36,15 +33,12 @@ class ClusterListResource(Resource):
         answer(resp, made, falcon.HTTP_201, location=f"/clusters/{made['id']}")
 
 
-class ClusterResource(Resource):
+class ClusterResource(ResourceOfClusters):
     """/clusters/{cluster}"""
 
     takes = {"PUT": NEW_CLUSTER}
     gives = {"GET": ClusterView, "PUT": ClusterView, "DELETE": Done}
     asks = {"GET": PAGE}
-
-    def __init__(self, clusters: Clusters) -> None:
-        self._clusters = clusters
 
     def on_get(self, req: Request, resp: Response, cluster: str) -> None:
         """The nodes, links and services of a cluster."""

@@ -4,9 +4,8 @@ from falcon import Request, Response
 
 from ..errors import NotFound, Unavailable
 from ..formats.json_responses import answer
-from ..interface import Clusters
 from ..schemas import Health
-from ..table import Resource
+from ..table import Resource, ResourceOfClusters
 lazy from .metrics import text_of  # It needs an extra, and many servers are never asked.
 
 TEXT = "text/plain; version=0.0.4; charset=utf-8"
@@ -23,13 +22,10 @@ class HealthResource(Resource):
         answer(resp, {"status": "ok"})
 
 
-class ReadyResource(Resource):
+class ReadyResource(ResourceOfClusters):
     """/readyz"""
 
     gives = {"GET": Health}
-
-    def __init__(self, clusters: Clusters) -> None:
-        self._clusters = clusters
 
     def on_get(self, req: Request, resp: Response) -> None:
         """Whether cluster 0 has a leader; 503 if not."""
@@ -38,14 +34,11 @@ class ReadyResource(Resource):
         answer(resp, {"status": "ok"})
 
 
-class MetricsResource(Resource):
+class MetricsResource(ResourceOfClusters):
     """/metrics"""
 
     gives = {"GET": str}
     streams = (TEXT,)
-
-    def __init__(self, clusters: Clusters) -> None:
-        self._clusters = clusters
 
     def on_get(self, req: Request, resp: Response) -> None:
         """The metrics of this host, for Prometheus."""

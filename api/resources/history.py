@@ -6,18 +6,14 @@ from raftyard.actors.responses import HistoryList
 
 from ..formats.json_responses import answer
 from ..formats.query import HISTORY, history_query
-from ..interface import Clusters
-from ..table import Resource
+from ..table import ResourceOfClusters
 
 
-class HistoryResource(Resource):
+class HistoryResource(ResourceOfClusters):
     """/clusters/{cluster}/history"""
 
     gives = {"GET": HistoryList}
     asks = {"GET": HISTORY}
-
-    def __init__(self, clusters: Clusters) -> None:
-        self._clusters = clusters
 
     def on_get(self, req: Request, resp: Response, cluster: str) -> None:
         """Past changes with their authors, problems and decisions, newest first. They outlast restarts."""

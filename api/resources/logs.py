@@ -15,7 +15,7 @@ from raftyard.actors.requests import DescribeLogs, DescribeRequests
 from ..access import caller_of
 from ..errors import NotFound, Problem
 from ..formats.log_pages import JSON_LINES, TEXT, AsJsonLines, AsList, AsPages, AsText, LogFormat
-from ..formats.query import LOGS, WHOLE, is_followed, log_query, wants_pages
+from ..formats.query import LOGS, WHOLE, flag, is_followed, log_query
 from ..interface import ANSWER_S, Clusters, LogLines
 from ..schemas import LogList
 from ..table import Resource
@@ -66,7 +66,7 @@ class LogsResource(Resource):
 
 
 def _select_format(req: Request) -> LogFormat:
-    if wants_pages(req):
+    if flag(req, "pages"):
         return AsPages()
     if TEXT in (req.accept or ""):
         return AsText()

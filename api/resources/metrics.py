@@ -2,7 +2,7 @@
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
-from typing import Literal
+from typing import Any, Literal
 
 from prometheus_client import core, generate_latest  # type: ignore[import-not-found, unused-ignore]
 
@@ -63,6 +63,10 @@ class _Collector:
             yield _gauge("data_bytes", "The size of the logs and snapshots of this host.", (), [((), used)])
             yield _gauge("data_free_bytes", "Free space on the disk of the logs and snapshots.", (), [((), free)])
 
+    def _list(self, field: str) -> list[tuple[str, Any]]:
+        """List the items that the clusters have in this field, each with the ID of its cluster."""
+        return [(cluster["id"], item) for cluster in self._host.clusters for item in cluster[field]]
+
     def _cluster(self) -> Iterator[core.Metric]:
         known = [
             (cluster["id"], cluster["counts"], cluster["exits"]) for cluster in self._host.clusters if cluster["counts"]
@@ -122,22 +126,14 @@ class _Collector:
         yield _gauge("copy_age_seconds", "The age of the data in a copy of a stack's volumes.", (*STACK, "node"), ages)
 
     def _replicas(self) -> Iterator[core.Metric]:
-        replicas = [
-            ((cluster["id"], replica["service"], str(replica["slot"])), replica)
-            for cluster in self._host.clusters
-            for replica in cluster["replicas"]
-        ]
+        replicas = [((id, item["service"], str(item["slot"])), item) for id, item in self._list("replicas")]
         for name, (text, metric, factor) in OF_REPLICAS.items():
             measured = [(labels, replica[metric]) for labels, replica in replicas]
             used = [(labels, amount * factor) for labels, amount in measured if amount is not None]
             yield _gauge(f"replica_{name}", text, REPLICA, _add_up(used))
 
     def _ports(self) -> Iterator[core.Metric]:
-        ports = [
-            ((cluster["id"], port["service"], str(port["port"])), port)
-            for cluster in self._host.clusters
-            for port in cluster["ports"]
-        ]
+        ports = [((id, port["service"], str(port["port"])), port) for id, port in self._list("ports")]
         for (name, text), field in zip(OF_PORTS.items(), ("connections", "unserved", "received", "sent"), strict=True):
             yield _counter(f"port_{name}", text, PORT, _add_up([(labels, port[field]) for labels, port in ports]))
         answers = [((*labels, code), many) for labels, port in ports for code, many in port["answers"].items()]
@@ -155,11 +151,7 @@ class _Collector:
         yield took
 
     def _raft(self) -> Iterator[core.Metric]:
-        members = [
-            ((cluster["id"], member["node"]), member)
-            for cluster in self._host.clusters
-            for member in cluster["members"]
-        ]
+        members = [((id, member["node"]), member) for id, member in self._list("members")]
         for name, text in OF_RAFT.items():
             yield _gauge(f"raft_{name}", text, NODE, [(labels, member[name]) for labels, member in members])
         roles = [((*labels, role), member["role"] == role) for labels, member in members for role in ROLES]

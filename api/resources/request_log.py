@@ -10,7 +10,7 @@ from raftyard.actors.requests import DescribeRequests
 
 from ..access import caller_of
 from ..errors import Malformed, NoRight
-from ..formats.query import REQUESTS, is_followed, log_query, wants_errors
+from ..formats.query import REQUESTS, flag, is_followed, log_query
 from ..schemas import RequestList
 from .logs import LogsResource
 
@@ -32,7 +32,7 @@ class RequestLogResource(LogsResource):
         if not is_followed(req):  # Otherwise, a slow reader of a busy site would never reach the end.
             until_ns = now_ns if selection.until_ns is None else min(selection.until_ns, now_ns)
             selection = replace(selection, until_ns=until_ns)
-        self.respond(req, resp, cluster, DescribeRequests(**asdict(selection), only_errors=wants_errors(req)))
+        self.respond(req, resp, cluster, DescribeRequests(**asdict(selection), only_errors=flag(req, "errors")))
 
 
 def _select_stacks(req: Request, cluster: str) -> tuple[str, ...] | None:
