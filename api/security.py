@@ -27,6 +27,7 @@ from .errors import (
     problem_of,
     token_has_ended,
 )
+from .formats.addresses import is_ip_address
 from .formats.problems import problem_body, problem_headers, status_line
 from .listening.deferred import same_caller
 from .listening.environ import TAG
@@ -115,7 +116,7 @@ class Guard:
         name = _without_port(host.lower())
         # A domain name can point anywhere, but an address cannot. If others may reach the server, any address is
         # accepted.
-        if name in self._hosts or (not self._is_local and _is_ip_address(name)):
+        if name in self._hosts or (not self._is_local and is_ip_address(name.strip("[]"))):
             return
         raise Misdirected(
             f"the host name {host or '(none)'} does not belong to this server",
@@ -181,14 +182,6 @@ def is_loopback(host: str) -> bool:
 def _without_port(host: str) -> str:
     name, colon, port = host.rpartition(":")
     return name if colon and port.isascii() and port.isdigit() else host
-
-
-def _is_ip_address(name: str) -> bool:
-    try:
-        ipaddress.ip_address(name.strip("[]"))
-    except ValueError:
-        return False
-    return True
 
 
 def refusal(problem: Problem, environ: WSGIEnvironment, start_response: Any) -> Iterable[bytes]:

@@ -4,6 +4,8 @@ The original program compared addresses as text, so cutting `localhost:8003` had
 `0.0.0.0:8003`.
 """
 
+lazy import ipaddress
+
 # Common names for the local machine.
 LOCAL_HOSTS = frozenset({"localhost", "127.0.0.1", "0.0.0.0", "::1", "[::1]", "::", "[::]"})
 
@@ -30,3 +32,11 @@ def canonical_address(text: str) -> str:
 def address(host: str, port: int) -> str:
     """The canonical address for a host and a port."""
     return f"{canonical_host(host)}:{port}"
+
+
+def is_ip_address(name: str) -> bool:
+    try:
+        ipaddress.ip_address(name)
+    except ValueError:
+        return False
+    return True

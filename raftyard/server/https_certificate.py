@@ -5,7 +5,6 @@ import ipaddress
 import socket
 import ssl
 from collections.abc import Collection
-from contextlib import suppress
 from datetime import UTC, datetime
 from pathlib import Path
 from tempfile import TemporaryDirectory
@@ -18,6 +17,7 @@ lazy from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 from raftyard.actors.portable.machine import interface_addresses
 from raftyard.actors.storage.durable_files import make_folder, replace_file
 from raftyard.actors.system.child_calls import call_without_loading
+from raftyard.api.formats.addresses import is_ip_address
 from raftyard.api.listening.encrypted_connection import ServerCertificate
 
 from .errors import CannotStart
@@ -83,7 +83,7 @@ def _created(names: Collection[str], former: str) -> str:
     if not isinstance(key, ec.EllipticCurvePrivateKey):
         raise ValueError("it has a key of another kind")
     alternatives: list[x509.GeneralName] = [
-        x509.IPAddress(ipaddress.ip_address(name)) if _is_address(name) else x509.DNSName(name) for name in names
+        x509.IPAddress(ipaddress.ip_address(name)) if is_ip_address(name) else x509.DNSName(name) for name in names
     ]
     subject = x509.Name([x509.NameAttribute(NameOID.COMMON_NAME, "Raftyard")])
     certificate = (
@@ -111,10 +111,3 @@ def _names(address: str, public: str | None) -> tuple[str, ...]:
     own += [public] if public else []
     host = socket.gethostname().lower()
     return tuple(dict.fromkeys([*own, "localhost", "127.0.0.1", "::1", *([host] if host.isascii() else [])]))
-
-
-def _is_address(name: str) -> bool:
-    with suppress(ValueError):
-        ipaddress.ip_address(name)
-        return True
-    return False

@@ -11,7 +11,6 @@ DATA/.runtimes/   no cluster's folder begins with a dot
 """
 
 import os
-import socket
 import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -36,6 +35,7 @@ from raftyard.actors.ingress.domains.taken_ports import TakenPorts
 from raftyard.actors.ingress.ports.proxy_process import OTHER_FAMILY, ProxyProcess
 from raftyard.actors.ingress.ports.stranger_source import StrangerSource
 from raftyard.actors.other_hosts.host_table import HostTable
+from raftyard.actors.portable.ip_addresses import is_own
 from raftyard.actors.portable.machine import IS_WINDOWS
 from raftyard.actors.problems.words import counted
 from raftyard.actors.runtimes.containers.access.policy import Policy
@@ -184,7 +184,7 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
     host = settings.web_host or published_at(settings)
     # Browsers may resolve names below localhost to either address.
     hosts = tuple(
-        address for address in (host, OTHER_FAMILY.get(host)) if address and (address == host or _is_own(address))
+        address for address in (host, OTHER_FAMILY.get(host)) if address and (address == host or is_own(address))
     )
     http_port, https_port = settings.web_ports
     addresses = WebAddresses(
@@ -214,16 +214,6 @@ def _websites(settings: Settings, runtimes: Runtimes, data: Path, owner: int | N
 
 def _open_dns(data: Path, address: str, http_port: int, public: str) -> DnsWorld:
     return LiveDns(data, address, http_port, public)
-
-
-def _is_own(address: str) -> bool:
-    """Check whether this machine has this address."""
-    with socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET) as tried:
-        try:
-            tried.bind((address, 0))
-        except OSError:
-            return False
-    return True
 
 
 def _container_engines(
@@ -286,15 +276,15 @@ def describe(runtimes: Runtimes, within_s: float = DESCRIBE_S) -> str:
     return " and ".join(said.values())
 
 
-def _running(runtimes: Runtimes, within_s: float = DESCRIBE_S) -> int:
-    """Count the real replicas that run, as far as the engines answer within this time."""
+def _running(runtimes: Runtimes) -> int:
+    """Count the real replicas that run, as far as the engines answer in time."""
     counts: list[int] = []
 
     def count(runtime: Runtime) -> None:
         with suppress(EngineAway, EngineRefused):
             counts.append(sum(replica.state == "running" for replica in runtime.list_replicas()))
 
-    _run_together([partial(count, runtime) for runtime in _all(runtimes)], within_s)
+    _run_together([partial(count, runtime) for runtime in _all(runtimes)], DESCRIBE_S)
     return sum(counts)
 
 
@@ -344,11 +334,7 @@ def _remove_networks(runtime: Runtime, runtimes: Runtimes) -> None:
 
 
 def _all(runtimes: Runtimes) -> list[Runtime]:
-    found: list[Runtime] = []
-    for runtime in (*runtimes.engines.values(), *runtimes.node_engines.values()):
-        if runtime not in found:
-            found.append(runtime)
-    return found
+    return [*dict.fromkeys([*runtimes.engines.values(), *runtimes.node_engines.values()])]
 
 
 def _ids_of_containers(settings: Settings, folder: Path) -> list[str]:
