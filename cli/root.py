@@ -8,21 +8,23 @@ from typing import Any
 import click
 
 from raftyard.escaping import escaped_output
+lazy from raftyard.actors.errors import RaftyardError
 lazy from raftyard.actors.portable.terminals import print_in_utf_8
-lazy from raftyard.server.errors import CannotStart
+lazy from raftyard.actors.projects.file import WrongFile
 
 from . import help_pages, server_options
 from .command_table import MODULES
-from .habits.group import ComposeHabits
+from .habits.leading_options import pass_options_on
 from .lazy_commands import LazyCommands
 lazy from .errors import Invalid, failed_by
+lazy from .habits.usage_errors import with_advice
 
 _SERVERS = ("serve", "init", "join")
 _KEEPERS = (*_SERVERS, "backup", "restore", "recover")
 """Commands that accept --data and --ephemeral, before or after their name."""
 
 
-class _MainGroup(ComposeHabits):
+class _MainGroup(click.Group):
     """The group of all commands. `--help` needs nothing but this, so everything else is imported when it is used."""
 
     def main(self, *arguments: Any, **options: Any) -> Any:
@@ -34,14 +36,22 @@ class _MainGroup(ComposeHabits):
         """Show only the everyday commands."""
         help_pages.write_overview(formatter)
 
+    def parse_args(self, ctx: click.Context, args: list[str]) -> list[str]:
+        """Pass the options of Compose that precede a command on to it."""
+        return super().parse_args(ctx, pass_options_on(self, ctx, args))
+
     def invoke(self, ctx: click.Context) -> Any:
-        """Run the selected command. Errors in a server's settings or data are reported in the same way as the command's
-        own errors."""
+        """Run the selected command. Errors of the server and of the user's files are reported like the command's own.
+        If it is used like a command of another tool, say what to type instead."""
         print_in_utf_8()
         try:
             return super().invoke(ctx)
-        except CannotStart as error:
+        except click.UsageError as error:
+            raise with_advice(error, ctx) from None
+        except RaftyardError as error:
             raise failed_by(error) from None
+        except WrongFile as error:
+            raise Invalid(str(error)) from None
 
 
 def _print_version(context: click.Context, _: click.Parameter, is_given: bool) -> None:

@@ -6,14 +6,13 @@ from urllib.parse import quote
 
 import click
 
-from raftyard.actors.errors import RaftyardError
 from raftyard.actors.state import ClusterState
 from raftyard.api.calling.polling import poll
 from raftyard.api.client import Client
 
 from ..client.connection import TIMEOUT_S
 from ..client.installed_server import installed_client
-from ..errors import Failed, failed_by
+from ..errors import Failed
 from ..output.health import ask_health, summary
 from ..output.screen import interruptible
 from ..output.volume_backups import follow_list, follow_restore, poll_backups
@@ -27,19 +26,16 @@ PROBLEM_S = 30.0
 @interruptible("no longer waiting; the server continues the restore, as `raftyard status` shows")
 def follow_recovery(states: Mapping[str, ClusterState], *, is_trial: bool) -> None:
     """Report the progress of the installed server until its volumes are restored and its services run. Raises Failed if
-    a volume or a service does not come back."""
+    a volume or a service does not come back, and RaftyardError."""
     client = installed_client(TIMEOUT_S)
     client.sit_out_elections(TIMEOUT_S)
-    try:
-        restored = [
-            _follow_volume(Client(client.url, cluster=cluster, token=client.token), state, volume.volume)
-            for cluster, state in states.items()
-            for volume in state.volumes.backed_up()
-        ]
-        is_complete = all(restored) and _wait_for_services(client)
-        click.echo("\n".join(summary(ask_health(client))))
-    except RaftyardError as error:
-        raise failed_by(error) from None
+    restored = [
+        _follow_volume(Client(client.url, cluster=cluster, token=client.token), state, volume.volume)
+        for cluster, state in states.items()
+        for volume in state.volumes.backed_up()
+    ]
+    is_complete = all(restored) and _wait_for_services(client)
+    click.echo("\n".join(summary(ask_health(client))))
     specs = [service.spec for state in states.values() for service in state.service_table()]
     if not is_trial and (domains := sorted({domain.name for spec in specs for domain in spec.domains})):
         click.echo(f"Point the DNS records of {', '.join(domains)} at this server.")

@@ -7,33 +7,29 @@ import click
 from msgspec.structs import replace
 
 from raftyard.actors import requests
-from raftyard.actors.errors import InvalidRequest, RaftyardError
+from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.responses import ClusterBackupView
 from raftyard.api.client import Client
 
 from ..client.connection import connect
-from ..errors import failed_by
 from .credentials import ask_password, given_password, storage_variables
 from .gaps import list_gaps
 from .hosts import Replay, copy_clusters
 
 
 def manage_backups(action: str, to: str, schedule: str, *, reads_stdin: bool) -> None:
-    """Carry out the option that `action` names: `to`, `now`, `show` or `stop`. Raises Failed."""
-    try:
-        client = connect(None, None)
-        if action == "stop":
-            client.send(requests.StopClusterBackups())
-            click.echo("the cluster is no longer backed up; the repository keeps its backups")
-        elif action == "now":
-            made = client.send(requests.BackUpCluster())
-            click.echo(f"cluster backed up to {made['to']} as {made['id']}")
-        elif action == "show":
-            _print_backups(client, client.send(requests.DescribeClusterBackups()))
-        else:
-            _print_backups(client, _begin_backups(client, to, schedule, given_password(reads_stdin=reads_stdin)))
-    except RaftyardError as error:
-        raise failed_by(error) from None
+    """Carry out the option that `action` names: `to`, `now`, `show` or `stop`. Raises Failed and RaftyardError."""
+    client = connect(None, None)
+    if action == "stop":
+        client.send(requests.StopClusterBackups())
+        click.echo("the cluster is no longer backed up; the repository keeps its backups")
+    elif action == "now":
+        made = client.send(requests.BackUpCluster())
+        click.echo(f"cluster backed up to {made['to']} as {made['id']}")
+    elif action == "show":
+        _print_backups(client, client.send(requests.DescribeClusterBackups()))
+    else:
+        _print_backups(client, _begin_backups(client, to, schedule, given_password(reads_stdin=reads_stdin)))
 
 
 def _begin_backups(client: Client, to: str, schedule: str, password: str) -> ClusterBackupView:

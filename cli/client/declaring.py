@@ -96,8 +96,6 @@ def with_client[Command: Callable[..., Any]](command: Command) -> Command:
             return command(client, *arguments, **options)
         except (UnknownService, UnknownStack) as error:
             raise failed_by(suggest_name(client, error)) from None
-        except RaftyardError as error:
-            raise failed_by(error) from None
 
     return wrapped  # type: ignore[return-value]
 

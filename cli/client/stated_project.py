@@ -2,23 +2,18 @@
 
 import click
 
-from raftyard.actors.projects.file import WrongFile
 from raftyard.actors.projects.project_names import find_project_name
 from raftyard.actors.projects.sources import Sources
 
-from ..errors import Invalid
 from ..habits.leading_options import STATED_PROJECT
 
 
 def stated_project() -> str:
     """Return the name of the project that the options before the command select, or an empty string if there are no
-    such options. Raises Failed."""
+    such options. Raises WrongFile."""
     if not _list_options():
         return ""
-    try:
-        return _read_last("--project-name") or find_project_name(stated_sources())
-    except WrongFile as error:
-        raise Invalid(str(error)) from None
+    return _read_last("--project-name") or find_project_name(stated_sources())
 
 
 def stated_sources() -> Sources:

@@ -14,7 +14,7 @@ import msgspec
 
 from raftyard.api.client import Client
 lazy from raftyard.actors.parsing.domains import spelled_out
-lazy from raftyard.actors.projects.file import WrongFile, read_yaml
+lazy from raftyard.actors.projects.file import read_yaml
 
 from ..client.declaring import pairs
 from ..errors import Invalid
@@ -236,10 +236,7 @@ def _port(text: str) -> dict[str, Any]:
 
 
 def _spec(file: Path) -> dict[str, Any]:
-    try:
-        found = read_yaml(file)
-    except WrongFile as error:
-        raise Invalid(str(error)) from None
+    found = read_yaml(file)
     if not isinstance(found, dict):
         raise Invalid(f"{file}: expected the fields of a service spec")
     return found

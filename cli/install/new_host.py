@@ -6,7 +6,6 @@ from urllib.parse import urlsplit
 
 import click
 
-from raftyard.actors.errors import RaftyardError
 from raftyard.actors.other_hosts.routes import remote_ip, with_ip
 from raftyard.actors.portable.ip_addresses import is_own, main_address
 from raftyard.actors.transport.interface import split
@@ -16,7 +15,7 @@ from raftyard.server.installed_settings import settings_of_installed_server
 from ..client.connection import connect
 from ..client.installed_server import installed_client
 from ..client.server_address import is_here
-from ..errors import Failed, failed_by
+from ..errors import Failed
 from ..settings_text import with_setting
 from .dependencies import Consent
 from .first_start import INVITATION, TOKEN, invite
@@ -40,15 +39,12 @@ exit 0
 
 
 def add_host(machine: str, options: list[str], consent: Consent, *, is_worker: bool) -> None:
-    """Install this version there, and wait until it has joined. Raises Failed."""
-    try:
-        client = connect(None, None)
-        _open_for_hosts(client, machine)
-        invitation = invite(client, lambda address: find_join_address(client, machine, address))
-        if is_worker:
-            invitation = with_setting(invitation, TOKEN, _get_worker_token(client))
-    except RaftyardError as error:
-        raise failed_by(error) from None
+    """Install this version there, and wait until it has joined. Raises Failed and RaftyardError."""
+    client = connect(None, None)
+    _open_for_hosts(client, machine)
+    invitation = invite(client, lambda address: find_join_address(client, machine, address))
+    if is_worker:
+        invitation = with_setting(invitation, TOKEN, _get_worker_token(client))
     variables = settings_of_installed_server() if is_here(urlsplit(client.url).hostname or "") else {}
     if not variables:
         click.echo("raftyard: settings are only copied by root on an installed server; pass them with --set", err=True)

@@ -55,19 +55,16 @@ class ProjectReader:
         self._images: dict[str, tuple[str, ...]] | None = None
 
     def read_project(self) -> Project:
-        """Read the user's files, and print what `up` would remark. Raises Failed."""
+        """Read the user's files, and print what `up` would remark. Raises Failed and WrongFile."""
         sources = self._sources
-        try:
-            loaded = load(sources, self._stack)
-            for warning in loaded.warnings:
-                click.echo(f"raftyard: {sources.label}: {warning}", err=True)
-            with naming(sources.label, sources):
-                project = self._prepare_project(loaded)
-            for line in describe_wrong_extensions(read_stack(self._stack, loaded.document).ignored):
-                click.echo(f"raftyard: {sources.label}: {line}", err=True)
-            return project
-        except WrongFile as error:
-            raise Invalid(str(error)) from None
+        loaded = load(sources, self._stack)
+        for warning in loaded.warnings:
+            click.echo(f"raftyard: {sources.label}: {warning}", err=True)
+        with naming(sources.label, sources):
+            project = self._prepare_project(loaded)
+        for line in describe_wrong_extensions(read_stack(self._stack, loaded.document).ignored):
+            click.echo(f"raftyard: {sources.label}: {line}", err=True)
+        return project
 
     def change_project(self, change: Document) -> Project | None:
         """Read the project with `change` applied as an override file. Returns None if a deployment would refuse the

@@ -28,11 +28,8 @@ from .reading import read_project
 
 
 def has_service(stack: str, service: str) -> bool:
-    """Check whether the files describe a service, in any profile. Raises Invalid."""
-    try:
-        document = load(stated_sources()._replace(profiles=("*",)), stack).document
-    except WrongFile as error:
-        raise Invalid(str(error)) from None
+    """Check whether the files describe a service, in any profile. Raises WrongFile."""
+    document = load(stated_sources()._replace(profiles=("*",)), stack).document
     return service.removeprefix(f"{stack}_") in document["services"]
 
 
