@@ -1,33 +1,21 @@
 """The options of commands that start a server or use its data. They may also precede the name of the command."""
 
-import functools
-from collections.abc import Callable
 from pathlib import Path
-from typing import Any
 
 import click
 
+from .option_groups import group_options
 lazy from .errors import Invalid
-
-
-def _with(*options: Callable[..., Any]) -> Callable[[Callable[..., None]], Callable[..., None]]:
-    """A decorator that adds these options."""
-
-    def add(command: Callable[..., None]) -> Callable[..., None]:
-        return functools.reduce(lambda made, option: option(made), reversed(options), command)
-
-    return add
-
 
 _data = click.option(
     "--data",
     type=click.Path(file_okay=False, path_type=Path),
     help="Data directory [default: DATA_DIR, or data].",
 )
-with_data = _with(
+with_data = group_options(
     _data, click.option("--ephemeral", is_flag=True, help="Keep data in memory only; it is lost on exit.")
 )
-with_stored_data = _with(_data, click.option("--ephemeral", is_flag=True, hidden=True))
+with_stored_data = group_options(_data, click.option("--ephemeral", is_flag=True, hidden=True))
 """The data options for commands that need data on disk. `--ephemeral` is accepted but hidden, so that they can explain
 why it does not work."""
 with_clock = click.option(
@@ -38,7 +26,7 @@ with_clock = click.option(
 )
 without_clock = click.option("--clock", hidden=True)
 """A hidden `--clock` for multi-host commands, so that they can explain that several hosts cannot use simulated time."""
-with_settings = _with(
+with_settings = group_options(
     click.option("--port", metavar="PORT", help="Port of the API and the dashboard [default: PORT, or 8000]."),
     click.option(
         "--runtime",

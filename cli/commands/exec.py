@@ -1,7 +1,7 @@
 """`raftyard exec`: run a command in a replica."""
 
 import os
-from collections.abc import Callable, Sequence
+from collections.abc import Sequence
 from typing import Any
 
 import click
@@ -13,6 +13,7 @@ from ..client.declaring import names_of, with_client
 from ..client.replica_names import running_replica
 from ..client.terminal import attach, is_terminal, size
 from ..errors import Invalid
+from ..option_groups import group_options
 
 
 def variables(given: tuple[str, ...]) -> dict[str, str]:
@@ -27,7 +28,7 @@ def variables(given: tuple[str, ...]) -> dict[str, str]:
     return found
 
 
-_OPTIONS = (
+with_command_options = group_options(
     click.option("-i", "--interactive", is_flag=True, help="Forward standard input. This is the default."),
     click.option("-t", "--tty", is_flag=True, help="Allocate a terminal [default: if this command has one]."),
     click.option("-T", "--no-tty", "--no-TTY", "no_tty", is_flag=True, help="Do not allocate a terminal."),
@@ -36,13 +37,7 @@ _OPTIONS = (
     click.option("-u", "--user", default="", metavar="USER[:GROUP]", help="Run as this user."),
     click.option("-w", "--workdir", default="", metavar="DIRECTORY", help="Working directory in the replica."),
 )
-
-
-def with_command_options[Command: Callable[..., Any]](command: Command) -> Command:
-    """Adds the options that `run_command` receives."""
-    for option in reversed(_OPTIONS):
-        command = option(command)
-    return command
+"""Adds the options that `run_command` receives."""
 
 
 @click.command("exec", context_settings={"allow_interspersed_args": False})

@@ -10,6 +10,7 @@ import click
 from raftyard.actors.projects.sources import Sources
 
 from ..client.declaring import names_of
+from ..option_groups import group_options
 from .selection import Selection, require_project_name
 
 IMPORT_IMAGE = "busybox:1"
@@ -88,7 +89,7 @@ def _name_option[Command: Callable[..., Any]](*aliases: str) -> Callable[[Comman
 
 def _file_options[Command: Callable[..., Any]](*aliases: str) -> Callable[[Command], Command]:
     """Add the options of Compose for reading files, with these other names for `--file`."""
-    options = (
+    return group_options(
         click.option(
             "--file",
             *aliases,
@@ -112,7 +113,6 @@ def _file_options[Command: Callable[..., Any]](*aliases: str) -> Callable[[Comma
             help="Resolve relative paths and find .env in DIR instead of beside the first file.",
         ),
     )
-    return lambda command: functools.reduce(lambda decorated, option: option(decorated), reversed(options), command)
 
 
 def _pop_sources(options: dict[str, Any]) -> Sources:

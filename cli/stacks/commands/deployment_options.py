@@ -1,16 +1,14 @@
 """The options of all deployments."""
 
-from collections.abc import Callable
-from typing import Any
-
 import click
 
+from ...option_groups import group_options
 from ..options import IMPORT_IMAGE
 
 with_send = click.option(
     "--send", multiple=True, metavar="PATH", help="Send this mounted directory of settings with every deployment."
 )
-_DEPLOYMENT_OPTIONS = (
+with_deployment_options = group_options(
     click.option("--dry-run", "is_dry_run", is_flag=True, help="Only show what would change."),
     with_send,
     click.option(
@@ -34,10 +32,4 @@ _DEPLOYMENT_OPTIONS = (
     ),
     click.option("-y", "--yes", "is_agreed", is_flag=True, help="Answer yes to all questions."),
 )
-
-
-def with_deployment_options[Command: Callable[..., Any]](command: Command) -> Command:
-    """Add the options that `up` and `stack deploy` share. All but `is_dry_run` are fields of `Deployment`."""
-    for option in reversed(_DEPLOYMENT_OPTIONS):
-        command = option(command)
-    return command
+"""Adds the options that `up` and `stack deploy` share. All but `is_dry_run` are fields of `Deployment`."""
