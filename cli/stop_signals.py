@@ -3,8 +3,8 @@
 import atexit
 import signal
 import socket
-from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from collections.abc import Callable, Iterable, Iterator
+from contextlib import AbstractContextManager, contextmanager, suppress
 from types import FrameType
 
 _SIGNALS = (signal.SIGINT, signal.SIGTERM)
@@ -26,25 +26,30 @@ class Stopped(KeyboardInterrupt):
         return 128 + self.number
 
 
-@contextmanager
-def signals_raise() -> Iterator[None]:
+def signals_raise() -> AbstractContextManager[None]:
     """Within this block, SIGINT and SIGTERM raise Stopped in the main thread. So does SIGHUP when the terminal closes,
     unless `nohup` has disabled it. A second signal raises Stopped again, for impatient users."""
+    return handling_signals((*_SIGNALS, *_find_hangup()), raise_stopped)
 
-    def handle(number: int, frame: FrameType | None) -> None:
-        raise Stopped(number)
 
+def raise_stopped(number: int, frame: FrameType | None) -> None:
+    raise Stopped(number)
+
+
+@contextmanager
+def handling_signals(numbers: Iterable[int], handler: Callable[[int, FrameType | None], None] | int) -> Iterator[None]:
+    """Give these signals another handler within this block."""
     before = {}
     # Only the main thread can set signal handlers. In other threads, this block belongs to a program that uses the
     # library.
     with suppress(ValueError):
-        for number in (*_SIGNALS, *_find_hangup()):
-            before[number] = signal.signal(number, handle)
+        for number in numbers:
+            before[number] = signal.signal(number, handler)
     try:
         yield
     finally:
-        for number, handler in before.items():
-            signal.signal(number, handler)
+        for number, former in before.items():
+            signal.signal(number, former)
 
 
 def _find_hangup() -> list[int]:

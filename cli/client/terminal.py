@@ -5,7 +5,7 @@ import shutil
 import signal
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import AbstractContextManager, contextmanager, suppress
 from threading import Thread
 from types import FrameType
 
@@ -15,7 +15,7 @@ from raftyard.actors.errors import RaftyardError
 from raftyard.actors.portable.signals import SIGNAL_NUMBERS, existing_signals
 from raftyard.actors.portable.terminals import single_keys, wait_for_input
 
-from ..stop_signals import Stopped
+from ..stop_signals import Stopped, handling_signals, raise_stopped
 from .channels import MOST_SENT, Channel
 
 _STDIN, _STDOUT, _STDERR = 0, 1, 2
@@ -27,9 +27,7 @@ def attach(channel: Channel, *, has_input: bool, has_terminal: bool) -> int:
     """Connect this process's input, output and signals to a channel until the remote command ends. Returns its exit
     code. Raises RaftyardError."""
     try:
-        with _raw_terminal() if has_terminal else _signals_forwarded(channel):
-            if has_terminal:
-                _follow_size(channel)
+        with _raw_terminal(channel) if has_terminal else _signals_forwarded(channel):
             if has_input:
                 Thread(target=_send_input, args=(channel,), name="raftyard-input", daemon=True).start()
             return _show_output(channel)
@@ -91,34 +89,24 @@ def _read_input() -> bytes:
     return data
 
 
-def _follow_size(channel: Channel) -> None:
-    def changed(number: int, frame: FrameType | None) -> None:
+@contextmanager
+def _raw_terminal(channel: Channel) -> Iterator[None]:
+    """Put the terminal into raw mode, so that every key is passed on, including Ctrl-C, and pass on changes of its
+    size. The terminal is always restored afterwards."""
+
+    def resize(number: int, frame: FrameType | None) -> None:
         rows, columns = size()
         Thread(target=channel.control, kwargs={"rows": rows, "columns": columns}, daemon=True).start()
 
-    for number in _RESIZED:
-        signal.signal(number, changed)
+    with (
+        handling_signals(_FORWARDED, raise_stopped),
+        handling_signals(_RESIZED, resize),
+        single_keys(_STDIN, is_raw=True),
+    ):
+        yield
 
 
-@contextmanager
-def _raw_terminal() -> Iterator[None]:
-    """Put the terminal into raw mode, so that every key is passed on, including Ctrl-C. The terminal is always restored
-    afterwards."""
-
-    def stop(number: int, frame: FrameType | None) -> None:
-        raise Stopped(number)
-
-    handlers = {number: signal.signal(number, stop) for number in _FORWARDED}
-    try:
-        with single_keys(_STDIN, is_raw=True):
-            yield
-    finally:
-        for number, handler in (handlers | dict.fromkeys(_RESIZED, signal.SIG_DFL)).items():
-            signal.signal(number, handler)
-
-
-@contextmanager
-def _signals_forwarded(channel: Channel) -> Iterator[None]:
+def _signals_forwarded(channel: Channel) -> AbstractContextManager[None]:
     """Forward the first signal to the remote command, which decides what it means. A second signal ends this
     process."""
     count = 0
@@ -133,12 +121,7 @@ def _signals_forwarded(channel: Channel) -> Iterator[None]:
 
     # With `nohup`, or in the background of a script, some are ignored.
     heard = [number for number in _FORWARDED if signal.getsignal(number) is not signal.SIG_IGN]
-    handlers = {number: signal.signal(number, forward) for number in heard}
-    try:
-        yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, handler)
+    return handling_signals(heard, forward)
 
 
 def is_terminal() -> bool:

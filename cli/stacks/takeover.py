@@ -38,7 +38,7 @@ lazy from raftyard.actors.responses import PlanView, StackDetail
 from ..client.lookups import find_stack
 from ..errors import Failed
 from ..output.health import described
-from ..stop_signals import signals_raise
+from ..stop_signals import handling_signals, signals_raise
 from ..wrapping import echo_wrapped
 from .comparison import compare_with_compose
 from .compose_project import ComposeProject
@@ -181,7 +181,8 @@ class Takeover:
         `timeout_s`."""
         deadline_s = time.monotonic() + timeout_s
         project = ComposeProject(self.engine, self._name, self.containers)
-        with signals_raise(), _ignore_hangup():
+        # It continues if the SSH connection is lost, so that the project does not stay stopped.
+        with signals_raise(), handling_signals([signal.SIGHUP], signal.SIG_IGN):
             try:
                 if self._running:
                     self._remove_stack()  # It was deployed beside Compose, and has started without its data.
@@ -333,16 +334,6 @@ class Takeover:
 
 def _names_of(containers: Sequence[ComposeContainer]) -> str:
     return " ".join(container.name for container in containers)
-
-
-@contextmanager
-def _ignore_hangup() -> Iterator[None]:
-    """Continue if the SSH connection is lost, so that the project does not stay stopped."""
-    before = signal.signal(signal.SIGHUP, signal.SIG_IGN)
-    try:
-        yield
-    finally:
-        signal.signal(signal.SIGHUP, before)
 
 
 def _echo(text: str) -> None:
