@@ -14,7 +14,6 @@ from raftyard.api.client import Client
 
 from ..client.channels import MOST_SENT, Channel
 from ..client.declaring import with_client
-from ..client.extraction import extract
 from ..client.replica_names import running_replica
 from ..client.tar_streams import TAR_ENV, Receiver, exit_code_of, sending_archive
 from ..errors import Failed, Invalid
@@ -133,3 +132,13 @@ def _renamed(member: str, name: str, renamed: str) -> str:
     if name != ".":
         inside = posixpath.relpath(inside, name)
     return posixpath.normpath(posixpath.join(renamed, inside))
+
+
+def extract(archive: tarfile.TarFile, member: tarfile.TarInfo, into: Path) -> str:
+    """Extract a member of an archive into a directory. Devices and links that point outside it are skipped. Returns the
+    reason for skipping the member, or an empty string. Raises TarError if it would be written outside the directory."""
+    try:
+        archive.extract(member, into, filter="data")
+    except (tarfile.AbsoluteLinkError, tarfile.LinkOutsideDestinationError, tarfile.SpecialFileError) as error:
+        return str(error)
+    return ""

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from raftyard.cli.client.extraction import extract
+from raftyard.cli.commands.cp import extract
 
 
 def extracted(into: Path, *members: tuple[str, bytes, str]) -> list[str]:
