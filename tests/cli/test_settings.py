@@ -5,7 +5,7 @@ from pathlib import Path
 import pytest
 
 from raftyard.cli.client.server_address import load_for_client
-from raftyard.server.machine_resources import share_of_machine
+from raftyard.server.assembly import share_of_machine
 from raftyard.server.setting_values import SettingError
 from raftyard.server.settings import Settings, load, page_mode
 
