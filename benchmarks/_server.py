@@ -27,10 +27,11 @@ PATIENCE_S = 300.0
 class Server:
     """In a process and a directory of its own; what it runs ends with it."""
 
-    def __init__(self, runtime: str) -> None:
+    def __init__(self, runtime: str, nodes: int = 5) -> None:
         self._folder = TemporaryDirectory()
         self._port = free_ports(PORTS)
         self._runtime = runtime
+        self._settings = {"PORT": str(self._port), "TOKEN": "benchmark", "LOG_LEVEL": "ERROR", "NODES": str(nodes)}
 
     def __enter__(self) -> Self:
         self._start()
@@ -40,7 +41,7 @@ class Server:
         self._process = subprocess.Popen(
             [sys.executable, str(ROOT / "run.py"), "--runtime", self._runtime],
             cwd=self._folder.name,
-            env=os.environ | {"PORT": str(self._port), "TOKEN": "benchmark", "LOG_LEVEL": "ERROR"},
+            env=os.environ | self._settings,
             stdout=subprocess.PIPE,
             text=True,
         )

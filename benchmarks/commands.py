@@ -61,7 +61,8 @@ def run(options: Options) -> dict[str, Any]:
     os.environ["DOCKER_HOST"] = os.environ["RAFTYARD_TEST_DOCKER"]
     tools = {"compose": [*compose], "raftyard": [str(Path(sys.executable).with_name("raftyard"))]}
     report: dict[str, Any] = {"runs": runs}
-    with Server("container") as server, closing(docker.APIClient(os.environ["DOCKER_HOST"], version="auto")) as engine:
+    engine = docker.APIClient(os.environ["DOCKER_HOST"], version="auto")
+    with Server("container", nodes=1) as server, closing(engine):  # An installed server has one node.
         for size in sizes:
             timings: dict[str, dict[str, list[Timing]]] = defaultdict(lambda: defaultdict(list))
             for _ in range(runs):

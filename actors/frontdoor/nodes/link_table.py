@@ -112,7 +112,11 @@ class LinkTable(Part):
         row_of = None if request.row_of is None else resolve(self._directory, request.row_of)
         changes = self._read(request.matrix)
         told = all_of([self._tell(pair, "restore" if up else "cut") for pair, up in changes.items()])
-        return told.then(lambda _: self.matrix() if row_of is None else self._row(row_of))
+
+        def describe_connections(_: object) -> Connections:
+            return self.matrix() if row_of is None else self._row(row_of)
+
+        return told.then(describe_connections)
 
     @handles(SetLinkPolicyRequest)
     def set_policy(self, request: SetLinkPolicyRequest) -> Promise[LinkShown]:

@@ -7,12 +7,11 @@ else it is a stray: on the former host of a database, for example, it has old da
 import time
 from collections import Counter
 from collections.abc import Callable, Mapping
-from typing import Any
 
 import msgspec
 
 from ..interface import ComposeRival, ComposeStray
-from .compose_containers import ComposeContainer, project_filter, read_compose_containers
+from .compose_containers import COMPOSE, ComposeContainer, read_compose_containers
 from .container_list import list_exposed_ports
 from .labels import LABEL
 from .networks.local_replicas import NAMES, ReplicaNames
@@ -23,7 +22,7 @@ STARTS_WITHIN_S = 30.0
 
 
 class ComposeRivals:
-    """Tracks Compose's containers, and queries the engine again whenever the list of replicas may have changed."""
+    """Tracks Compose's containers in the lists of an engine."""
 
     def __init__(self) -> None:
         self._asked_for: tuple[object, Mapping[str, int]] = None, {}
@@ -32,17 +31,16 @@ class ComposeRivals:
         self.strays: tuple[ComposeStray, ...] = ()
         """See `Observation`."""
 
-    def look(self, client: Any, replicas: list[Row], assigned: Mapping[str, int], *, finds_strays: bool) -> list[Row]:
+    def look(self, replicas: list[Row], others: list[Row], assigned: Mapping[str, int]) -> list[Row]:
         """Return the rows of the replicas, plus rows in the same form for Compose's containers that stand in for
         replicas, so that the connector resolves their names. The same list object is returned while nothing changes.
 
-        `assigned` says how many replicas of each service should run here. If it is empty, the engine is only queried
-        with `finds_strays`.
+        `others` are the remaining rows of the same list. `assigned` says how many replicas of each service should run
+        here.
         """
         if replicas is self._asked_for[0] and assigned == self._asked_for[1]:
             return self._with_replicas
-        listed = client.containers(all=True, filters=project_filter()) if assigned or finds_strays else []
-        rows = {row["Id"]: row for row in listed}
+        rows = {row["Id"]: row for row in others if f"{COMPOSE}project" in (row["Labels"] or {})}
         containers = read_compose_containers(rows.values())
         own = Counter(row["Labels"].get(f"{LABEL}service") for row in replicas if row["State"] == "running")
         yielded = {service for service, count in assigned.items() if own[service] < count}

@@ -3,12 +3,14 @@
 import math
 import time
 from collections.abc import Iterator, Mapping
+from itertools import filterfalse
 from queue import Empty, SimpleQueue
 from threading import Thread
 from typing import Any
 
 from .client.api import EngineApi, EngineFailure
 from .client.hanging_calls import CallHangs
+from .labels import LABEL
 from .stale_rows import Row, correct_row, may_be_stale
 
 _POLL_S = 0.95
@@ -30,12 +32,13 @@ _NEW_HEALTH = "health_status: "
 
 
 class ContainerList:
-    """The containers with this label, such as `name=value`."""
+    """The containers of the installation `home`, and the other containers of its engine."""
 
-    def __init__(self, api: EngineApi, label: str) -> None:
+    def __init__(self, api: EngineApi, home: str) -> None:
         self._api = api
-        self._label = label
-        self.last_rows: list[Mapping[str, Any]] = []
+        self._home = home
+        self.last_rows: list[Row] = []
+        self.other_rows: list[Row] = []
         self.reads = 0
         """How many times the list was read from the engine. An event of any container causes a read."""
         self._listed_s = -math.inf
@@ -50,18 +53,24 @@ class ContainerList:
         is_settled = self._listed_s > max(self._event_s, api.changed_s) + _SETTLED_S
         return is_settled and time.monotonic() <= self._listed_s + _KEPT_S and not (api.is_remote or api.is_podman)
 
-    def rows(self, client: Any) -> list[Mapping[str, Any]]:
-        """Return the containers as the engine lists them, or the same list object again if it is still current. Podman
-        and remote engines may lose events, so they are always queried."""
+    def rows(self, client: Any, *, watches_others: bool = False) -> list[Row]:
+        """Return our containers as the engine lists them, or the same list object again if it is still current. Podman
+        and remote engines may lose events, so they are always queried, and only list others with `watches_others`."""
         api, now_s = self._api, time.monotonic()
         if not self.is_current():
             self._listed_s = -math.inf  # After a failure, the next call asks again.
-            listed = client.containers(all=True, filters={"label": [self._label]})
-            self.last_rows = list(filter(None, map(self._verify, listed)))
+            lists_all = watches_others or not (api.is_remote or api.is_podman)
+            listed = client.containers(all=True, filters={} if lists_all else {"label": [f"{LABEL}home={self._home}"]})
+            own = filter(self._is_own, listed)
+            self.last_rows = list(filter(None, map(self._verify, own)))
+            self.other_rows = list(filterfalse(self._is_own, listed))
             self._listed_s, self.reads = now_s, self.reads + 1
         elif now_s > api.answered_s + _ASKED_S:
             client.containers(limit=1)
         return self.last_rows
+
+    def _is_own(self, row: Row) -> bool:
+        return (row["Labels"] or {}).get(f"{LABEL}home") == self._home
 
     def _verify(self, row: Row) -> Row | None:
         """Return the corrected row, or None if its container has been removed."""

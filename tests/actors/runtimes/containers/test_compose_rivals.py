@@ -1,7 +1,5 @@
 """Which containers of Docker Compose get the traffic of a service."""
 
-from types import SimpleNamespace
-
 import pytest
 
 from raftyard.actors.runtimes.containers.compose_rivals import ComposeRivals
@@ -31,8 +29,8 @@ OF_COMPOSE = {
     ],
 )
 def test_only_a_container_to_which_a_replica_has_yielded_gets_traffic(assigned, own, gets_traffic):
-    rivals, client = ComposeRivals(), SimpleNamespace(containers=lambda **_: [OF_COMPOSE])
+    rivals = ComposeRivals()
     replicas = [{"Id": "ours", "State": state, "Labels": {"raftyard.service": "shop_db"}} for state in own]
-    told = rivals.look(client, replicas, assigned, finds_strays=True)
+    told = rivals.look(replicas, [OF_COMPOSE, {"Id": "plain", "Labels": None}], assigned)
     assert ("theirs" in [row["Id"] for row in told]) == gets_traffic
     assert [stray.name for stray in rivals.strays] == ([] if gets_traffic else ["shop-db-1"])
