@@ -49,6 +49,7 @@ from .file_messages import echo_warnings
 from .first_starts import list_first_starts
 from .host_firewall import HostFirewall
 from .network_notes import describe_trusted_ranges
+from .network_removal import wait_for_networks
 from .notes import Notes
 from .questions import require_consent
 from .removal import list_stack_containers, remove_services
@@ -260,6 +261,8 @@ class Takeover:
     def _remove_stack(self) -> None:
         if stack := find_stack(self._client, self._name):
             remove_services(self._client, self.engine, stack, list_with_commands(stack), is_quiet=True)
+            with suppress(Failed):  # The way back to Compose must not end here.
+                wait_for_networks(self.engine, self._name)
 
     def _check_running_containers(self) -> None:
         """Refuse to replace containers that are not what the user is about to deploy."""

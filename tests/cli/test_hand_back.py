@@ -25,6 +25,7 @@ def placeholders(monkeypatch: pytest.MonkeyPatch) -> list[tuple]:
     engine = SimpleNamespace(
         host=ServerHost(installation="home"),
         docker=nullcontext,
+        select_own=list,
         list_volumes=lambda _: volumes,
         list_containers=lambda _: [{"Labels": OWN | {"raftyard.stack": "shop", "raftyard.service": "shop_db"}}],
         list_compose_containers=lambda _="": [],

@@ -8,9 +8,10 @@ from msgspec.structs import replace
 
 from ...messages import Message, NodeAnswer, ReadOutput
 from ...messages.replicas import OutputPage, empty_output_page
-from ...runtimes.interface import DesiredReplica, ObservedReplica, OutputLine, OutputSources, Runtime
+from ...runtimes.interface import DesiredReplica, ObservedReplica, OutputLine, OutputSources, ReplicaKey, Runtime
 from ...runtimes.last_output import LastOutput, is_asked_for
 from ...system import Context, Timer
+from ...units import ns_from_s
 from ..engine_messages import CallResult
 from ..listing import Listing
 from ..replica_table import ReplicaTable
@@ -21,6 +22,8 @@ PATIENCE_S = 3.0
 """If a page takes longer than this, an empty page is sent to tell the front door that this engine is still reading."""
 IDLE_S = 120.0
 """A reading ends if nobody asks for its next page for this long."""
+STORED_S = 30.0
+"""Output that was stored when its container stopped is not read again if `down` removes the container this soon."""
 
 
 class _Late(Message, frozen=True, kw_only=True, gc=False):
@@ -55,8 +58,11 @@ class EngineOutput:
         task."""
         self._readings: dict[str, _Reading] = {}
         self._last_number = 0
+        self._stored_until_ns: dict[ReplicaKey, int] = {}
 
     def listed(self, listing: Listing) -> None:
+        now_ns = self._context.now_ns()
+        self._stored_until_ns = {key: until_ns for key, until_ns in self._stored_until_ns.items() if until_ns > now_ns}
         if len(self._wanted) > len(listing.replicas):
             self._wanted = {seen.id: self._wanted[seen.id] for seen in listing.replicas if seen.id in self._wanted}
         self._replicas, wanted = listing.replicas, self._table.wanted
@@ -70,10 +76,14 @@ class EngineOutput:
 
     def store(self, replica: ObservedReplica, then: Callable[[], None]) -> None:
         """Store the last output of a replica that has ended, and call back."""
+        if replica.key in self._stored_until_ns:
+            then()
+            return
         replica = self._complete(replica)
 
         def stored(result: CallResult[tuple[OutputLine, ...]]) -> None:
             if not result.problem:
+                self._stored_until_ns[replica.key] = self._context.now_ns() + ns_from_s(STORED_S)
                 self._last_output.keep(replica, result.value, self._context.now_ns())
             then()
 

@@ -18,6 +18,9 @@ _POLL_S = 0.95
 _LISTED_S = 0.05
 """The delay before the list is read again after an event, which doubles each time. Docker reports the end of a
 container some tenths of a second before its list does."""
+_TEARDOWN_S = 2.0
+"""Docker holds up the inspection of a container while it cleans up after its end. So a list only waits for that if it
+is the only container that has ended within this time. Otherwise, it would delay the stops of other containers."""
 _SETTLED_S = 3.0
 """A list is only reused if it was read at least this long after the last change."""
 _KEPT_S = 120.0
@@ -44,8 +47,8 @@ class ContainerList:
         self._listed_s = -math.inf
         self._event_s = math.inf
         """When the engine last reported a change. Infinite while nobody listens."""
-        self._ended: set[str] = set()
-        """The containers that have ended according to the events, and have not been started or removed since."""
+        self._ended: dict[str, float] = {}
+        """When containers have ended according to the events, unless they have been started or removed since."""
 
     def is_current(self) -> bool:
         """Whether the last list can be used again."""
@@ -61,8 +64,7 @@ class ContainerList:
             self._listed_s = -math.inf  # After a failure, the next call asks again.
             lists_all = watches_others or not (api.is_remote or api.is_podman)
             listed = client.containers(all=True, filters={} if lists_all else {"label": [f"{LABEL}home={self._home}"]})
-            own = filter(self._is_own, listed)
-            self.last_rows = list(filter(None, map(self._verify, own)))
+            self.last_rows = self._verify_rows([row for row in listed if self._is_own(row)])
             self.other_rows = list(filterfalse(self._is_own, listed))
             self._listed_s, self.reads = now_s, self.reads + 1
         elif now_s > api.answered_s + _ASKED_S:
@@ -71,6 +73,13 @@ class ContainerList:
 
     def _is_own(self, row: Row) -> bool:
         return (row["Labels"] or {}).get(f"{LABEL}home") == self._home
+
+    def _verify_rows(self, rows: list[Row]) -> list[Row]:
+        since_s = time.monotonic() - _TEARDOWN_S
+        ending = {row["Id"] for row in rows if row["State"] == "running" and self._ended.get(row["Id"], 0.0) > since_s}
+        skipped = ending if len(ending) > 1 else ()
+        verified = [row if row["Id"] in skipped else self._verify(row) for row in rows]
+        return [row for row in verified if row is not None]
 
     def _verify(self, row: Row) -> Row | None:
         """Return the corrected row, or None if its container has been removed."""
@@ -125,9 +134,9 @@ class ContainerList:
 
     def _note_end(self, action: str, id: str) -> None:
         if action == "die":
-            self._ended.add(id)
+            self._ended[id] = time.monotonic()
         elif action in ("start", "destroy", "remove"):
-            self._ended.discard(id)
+            self._ended.pop(id, None)
 
 
 def list_exposed_ports(row: Mapping[str, Any]) -> tuple[int, ...]:

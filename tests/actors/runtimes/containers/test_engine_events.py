@@ -95,6 +95,23 @@ def test_an_engine_at_rest_is_asked_less_often(
     assert api.lists == lists
 
 
+@pytest.mark.parametrize(
+    ("ended", "age_s", "inspected"), [(["a"], 0, ["a"]), (["a", "b"], 0, []), (["a", "b"], 3, ["a", "b"])]
+)
+def test_a_list_does_not_wait_for_the_cleanup_of_several_containers(monkeypatch, ended, age_s, inspected) -> None:
+    api, asked = Api(), []
+    rows = [{"Id": id, "State": "running", "Labels": {"raftyard.home": "home"}} for id in "abc"]
+    other = {"Id": "other", "State": "exited", "Labels": None}
+    api.containers = lambda **_: [*rows, other]
+    api.inspect_briefly = lambda id: asked.append(id) or {"State": {"Running": True}, "NetworkSettings": {}}
+    containers = container_list.ContainerList(api, "home")
+    monkeypatch.setattr(container_list, "time", SimpleNamespace(monotonic=lambda: 100))
+    for id in ended:
+        containers._note_end("die", id)
+    monkeypatch.setattr(container_list, "time", SimpleNamespace(monotonic=lambda: 100 + age_s))
+    assert (containers.rows(api), containers.other_rows, asked) == (rows, [other], inspected)
+
+
 def test_an_engine_at_rest_still_has_to_answer_and_lost_events_are_noticed(monkeypatch: pytest.MonkeyPatch) -> None:
     api = Api()
     containers = container_list.ContainerList(api, "home")
