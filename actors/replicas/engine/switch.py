@@ -139,7 +139,7 @@ def _joined_output(values: list[dict[str, Any]]) -> dict[str, Any]:
 
 def _joined_views(values: list[dict[str, Any]]) -> dict[str, Any]:
     """Combine the answers of several engines to `DescribeReplicas`."""
-    return {
+    joined: dict[str, Any] = {
         "replicas": {task: view for value in values for task, view in value["replicas"].items()},
         "pull": next((value["pull"] for value in values if value["pull"]), None),
         "ports": [port for value in values for port in value["ports"]],
@@ -149,7 +149,11 @@ def _joined_views(values: list[dict[str, Any]]) -> dict[str, Any]:
         "neighbours": [found for value in values for found in value.get("neighbours", ())],
         "health": [health for value in values for health in value.get("health", ())],
         "machine": next((value["machine"] for value in values if value.get("machine")), None),
+        "listening": [found for value in values for found in value.get("listening", ())],
     }
+    if refusals := [value["pull_problem"] for value in values if "pull_problem" in value]:
+        joined["pull_problem"] = refusals[0]
+    return joined
 
 
 _JOINED: dict[type, Callable[[list[Any]], Any]] = {
