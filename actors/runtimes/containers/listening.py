@@ -18,9 +18,7 @@ def check_ports(api: EngineApi, seen: ObservedReplica, ports: tuple[int, ...], d
     is_here = not api.is_remote and _belongs_to(process, seen.id)
     sockets = sockets_of(process) if is_here else []
     if not ports:
-        # gVisor has a network stack of its own.
-        is_visible = is_here and "runsc" not in (details["HostConfig"].get("Runtime") or "")
-        if not is_visible:
+        if not is_here or _is_in_gvisor(details):
             return PortCheck(has_any_port=None)
         has_port = has_outside_port(sockets)
         return PortCheck(has_any_port=has_port, has_shared_socket=not has_port and _has_shared_socket(process, details))
@@ -46,13 +44,18 @@ def find_listening(api: EngineApi, ids: tuple[str, ...]) -> dict[str, bool]:
         with refusing(api) as client:
             details = client.inspect_container(id)
         process, network = Path(f"/proc/{details['State']['Pid']}"), details["HostConfig"].get("NetworkMode") or ""
-        if api.is_remote or not _belongs_to(process, id) or details["HostConfig"].get("Runtime") == "runsc":
+        if api.is_remote or not _belongs_to(process, id) or _is_in_gvisor(details):
             continue  # Its sockets are on another machine, or in the network stack of gVisor.
         is_listening = has_reachable_socket(process) or _has_shared_socket(process, details)
         # In the network of its host or of another container, an open port may belong to others.
         if not is_listening or not network.startswith(("host", "container:")):
             found[id] = is_listening
     return found
+
+
+def _is_in_gvisor(details: dict[str, Any]) -> bool:
+    """Check whether a container runs in gVisor, whose network stack hides its sockets from this machine."""
+    return "runsc" in (details["HostConfig"].get("Runtime") or "")
 
 
 def _has_shared_socket(process: Path, details: dict[str, Any]) -> bool:
