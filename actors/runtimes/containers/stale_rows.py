@@ -40,5 +40,6 @@ def _list_ports(bindings: Mapping[str, Any]) -> list[dict[str, Any]]:
     for name, places in bindings.items():
         number, _, protocol = name.partition("/")
         port = {"PrivatePort": int(number), "Type": protocol}
-        ports += [port | {"PublicPort": int(place["HostPort"])} for place in places or ()] or [port]
+        bound = [port | {"IP": place.get("HostIp", ""), "PublicPort": int(place["HostPort"])} for place in places or ()]
+        ports += bound or [port]
     return ports

@@ -3,6 +3,8 @@
 import pytest
 from fake_engine import FakeEngine, wanted
 
+from raftyard.actors.runtimes.containers.stale_rows import correct_row
+
 pytestmark = pytest.mark.slow
 
 
@@ -55,3 +57,9 @@ def test_a_container_that_only_the_list_still_has_is_gone(tmp_path):
         engine.set_state(id, "exited")
         engine.answers[f"GET /containers/{id}/json"] = 404, {"message": "No such container"}
         assert runtime.list_replicas() == ()
+
+
+def test_a_corrected_row_has_the_addresses_of_its_ports():
+    network = {"Networks": {}, "Ports": {"80/tcp": [{"HostIp": "127.0.0.1", "HostPort": "8080"}]}}
+    row = correct_row({"State": "exited"}, {"State": {"Running": True}, "NetworkSettings": network})
+    assert row["Ports"] == [{"IP": "127.0.0.1", "PublicPort": 8080, "PrivatePort": 80, "Type": "tcp"}]
