@@ -19,6 +19,7 @@ from typing import Any
 import click
 
 from raftyard.actors.errors import RaftyardError, UnknownService, UnknownStack
+from raftyard.api.calling.http_client import Answer
 from raftyard.api.client import Client
 from raftyard.api.errors import MAX_ELECTION_S
 
@@ -221,13 +222,19 @@ def names_of(kind: str) -> Callable[[click.Context, click.Parameter, str], list[
             own = list_stack_services(client, project) if kind == "services" else []
             if short := _starting_with(start, list_short_names(own, project)):
                 return short
-            listed = client.ask_server("GET", kind) if kind in ("clusters", "tokens", "receivers") else client.all(kind)
-            names = TABLES[kind].names(listed["results"])
+            names = TABLES[kind].names(_fetch_list(client, kind)["results"])
         except Failed, RaftyardError:
             return []
         return _starting_with(start, list_short_names(names, project)) or _starting_with(start, names)
 
     return complete
+
+
+def _fetch_list(client: Client, kind: str) -> Answer:
+    """Fetch all objects of a kind. Some belong to the server instead of a cluster, and not all lists have pages."""
+    if kind in ("certificates", "clusters", "receivers", "tokens"):
+        return client.ask_server("GET", kind)
+    return client.ask("GET", kind) if kind == "hosts" else client.all(kind)
 
 
 def complete_declared_services(context: click.Context, _: click.Parameter, start: str) -> list[str]:
