@@ -17,6 +17,8 @@ from .views import LinkView, NodeView, ServiceView, StatusView
 
 MAX_LENGTH = 2_000
 MAX_LOOPS = 3
+MAX_DEPTH = 100
+"""The levels of a syntax tree. Checking and compiling it takes a few frames of the stack for each."""
 
 
 def _count(values: Iterable[Any]) -> int:
@@ -69,6 +71,7 @@ class Expression:
             raise WrongExpression(f"longer than {MAX_LENGTH} characters; split it")
         try:
             tree = ast.parse(self.text, mode="eval")
+            _check_depth(tree)
             _check(tree)
             names = check_words(tree.body)
             self.nodes = tuple(dict.fromkeys(names["node name"]))
@@ -85,11 +88,9 @@ class Expression:
             self._evaluate = _compiled(tree, self.uses)
         except SyntaxError as error:
             raise WrongExpression(f"not a condition: {error.msg}", max(0, (error.offset or 1) - 1)) from None
-        except RecursionError:
-            raise WrongExpression("nested too deeply; split the condition") from None
         except WrongExpression:
             raise
-        except (ValueError, MemoryError) as error:
+        except (ValueError, MemoryError, RecursionError) as error:
             raise WrongExpression(f"not a condition: {error}") from None
 
     def __call__(self, view: Any) -> Any:
@@ -118,6 +119,16 @@ def _find_subjects(tree: ast.Expression) -> tuple[tuple[str, str], ...]:
             case ast.Call(ast.Name("served" | "lost" as function), [ast.Constant(str(name)), *_]):
                 subjects.append((function, name))
     return tuple(subjects)
+
+
+def _check_depth(tree: ast.Expression) -> None:
+    """Limit the nesting without recursion, so that the result does not depend on the caller's stack."""
+    level: list[ast.AST] = [tree]
+    for _ in range(MAX_DEPTH):
+        level = [child for node in level for child in ast.iter_child_nodes(node)]
+        if not level:
+            return
+    raise WrongExpression("nested too deeply; split the condition")
 
 
 def _check(tree: ast.Expression) -> None:

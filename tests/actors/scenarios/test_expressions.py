@@ -86,9 +86,14 @@ def test_a_forbidden_expression_is_refused_with_the_reason(text: str, why: str):
         Expression(text)
 
 
-def test_an_expression_that_is_nested_too_deeply_is_refused():
+@pytest.mark.parametrize("text", ["not " * 101 + "leader", "not " * 480 + "leader", "1" + "+1" * 999], ids=len)
+def test_an_expression_that_is_nested_too_deeply_is_refused(text: str):
     with pytest.raises(WrongExpression, match="nested too deeply"):
-        Expression("not " * 480 + "leader")
+        Expression(text)
+
+
+def test_a_long_sum_is_not_nested_too_deeply():
+    assert Expression("1" + "*1" * 45 + "+1" * 45)(VIEW) == 46
 
 
 @pytest.mark.parametrize("text", ["'a' * 1000000000", "[1] * 1000000000", "'%1000000000d' % 1"])
