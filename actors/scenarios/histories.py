@@ -36,6 +36,7 @@ class History:
         """Calls that were reported as executed."""
         self.open_calls = 0
         """Calls without an answer, which may have been executed with unknown IDs."""
+        self._changes: list[tuple[str, float]] = []
         self._last = -1.0
         # On the live clock, answers arrive on separate threads.
         self._lock = Lock()
@@ -49,6 +50,25 @@ class History:
     def settle(self, at: int, end: float) -> None:
         """Record the answer for the operation at this position."""
         self.operations[at] = msgspec.structs.replace(self.operations[at], end=end)
+
+    def note_change(self, name: str, now: float) -> None:
+        """Record that something other than a write may change a service, a stack, or without a name, any service."""
+        self._changes.append((name, self.moment(now)))
+
+    def list_comparable(self) -> list[Operation]:
+        """List all writes, and the reads whose results they have to explain."""
+        return [operation for operation in self.operations if not self._may_see_change(operation)]
+
+    def _may_see_change(self, read: Operation) -> bool:
+        """Check whether an operation is a read that follows another change, with no confirmed write between them."""
+        if read.kind != "get" or read.end is None:
+            return False
+        own = [at for name, at in self._changes if not name or f"{read.key}_".startswith(f"{name}_")]
+        changed_at = max([at for at in own if at < read.end], default=None)
+        if changed_at is None:
+            return False
+        writes = (write for write in self.operations if (write.kind, write.key) == ("put", read.key))
+        return not any(write.end is not None and changed_at < write.start < write.end < read.start for write in writes)
 
     def call_made(self) -> None:
         with self._lock:

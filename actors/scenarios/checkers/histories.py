@@ -16,10 +16,12 @@ class Linearizable(Checker):
 
     def ended(self) -> None:
         try:
-            check(self.history.operations)
+            check(self.history.list_comparable())
         except NotLinearizable as error:
             raise self.broken(str(error)) from None
 
     def why_unexercised(self) -> str | None:
+        if any(operation.kind == "get" for operation in self.history.list_comparable()):
+            return None
         has_reads = any(operation.kind == "get" for operation in self.history.operations)
-        return None if has_reads else "no read was answered"
+        return "each read followed a change that was no write" if has_reads else "no read was answered"

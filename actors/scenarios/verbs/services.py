@@ -52,7 +52,7 @@ from ..format import Project
 from ..histories import Operation
 from ..projects import LoadedProject, load_project
 from ..quantities import ns_of
-from ..stage import Stage, StepFailed, failing_step
+from ..stage import ANSWER_S, Stage, StepFailed, failing_step
 from ..views import ServiceView
 from .changes import StepChange, late_step
 from .conditions import summary
@@ -103,6 +103,8 @@ class ServiceVerbs(Stage):
         """Submit a service call, and return its ID. With `within`, wait until it is executed, or raise StepFailed."""
         self._warn_of_namesakes("submit", _list_submitted(body))
         change = StepChange(self, "submit", within)
+        for name in _list_submitted(body):
+            self.history.note_change(name, self.now)
         answer = self.answer(
             self._post(body, None if within is None else ns_of(within) / 1e9),
             "submit",
@@ -340,6 +342,15 @@ class ServiceVerbs(Stage):
         if not confirmed and within is not None:
             raise StepFailed(f"write: not confirmed within {limit_s:g} s")
         return confirmed
+
+    def _request(self, message: Any, within: str | float = ANSWER_S) -> Any:
+        """Send a request, and tell the history if it may change a number of replicas."""
+        match message:
+            case ChangeService() | RemoveService() | RollBackService() | StartService() | StopService():
+                self.history.note_change(message.service, self.now)
+            case ChangeStack() | RemoveStack() | RollBackStack():
+                self.history.note_change(message.stack, self.now)
+        return super()._request(message, within)
 
     def begin_write(
         self, values: dict[str, int], client: str, limit_s: float, refused: Callable[[str], object] = lambda _: None

@@ -476,6 +476,21 @@ def test_a_write_that_is_confirmed_in_the_same_instant_still_has_an_order():
 
 
 @pytest.mark.slow
+def test_a_read_after_another_change_than_a_write_is_linearizable():
+    with Simulation(seed=1, always=("linearizable",)) as sim:
+        sim.update({"web": {"image": "web:1", "replicas": 2}}, within="5s")
+        assert sim.read("web") == 2
+        sim.write({"web": 3})
+        assert sim.read("web") == 3
+        sim.scale({"web": 4}, within="5s")
+        assert sim.read("web") == 4
+        sim.submit({"container": {"name": "job", "replicas": 1}}, within="5s")
+        sim.deploy({"services": {"db": {"image": "db"}}}, name="shop", within="30s")
+        assert (sim.read("job"), sim.read("shop_db")) == (1, 1)
+        assert [operation.result for operation in sim.history.list_comparable() if operation.kind == "get"] == ["3"]
+
+
+@pytest.mark.slow
 def test_services_are_scaled_and_leave_the_rest_of_their_specs_alone(sim: Simulation):
     sim.update({"web": {"image": "web:1", "replicas": 2}}, within="5s")
     sim.scale({"web": 7}, within="5s")
