@@ -4,6 +4,7 @@ from functools import partial
 
 import msgspec
 
+from ...causes.other_programs import may_blame_login
 from ...errors import Conflict
 from ...leader.answers.access import LOGINS
 from ...messages import LeaderView
@@ -67,8 +68,11 @@ class RegistryLogins(Part):
         login = read_login(request.registry, request.username, request.password)
 
         def checked(problem: str) -> Promise:
-            if problem:
+            if may_blame_login(problem):
                 raise Conflict(f"{login.registry} does not accept this login: {problem}", hint="check the password")
+            if problem:
+                hint = "check the address, and that this host's container engine can reach it"
+                raise Conflict(f"the login for {login.registry} cannot be checked: {problem}", hint=hint)
             return self._sender.change(commands.StoreLogin(login=login), request.by).then(lambda _: _view(login))
 
         return self._check(login).then(checked)

@@ -1,5 +1,7 @@
 """Images of private registries, and images without a registry, on all hosts of a cluster."""
 
+from collections.abc import Iterator
+
 import pytest
 from cluster_hosts import ClusterHosts
 from engine_yard import EngineYard
@@ -13,6 +15,7 @@ from raftyard.actors.requests import (
     DescribeRegistryLogins,
     RemoveRegistryLogin,
 )
+from raftyard.actors.runtimes.interface import EngineRefused
 from raftyard.actors.state.values.registry_logins import RegistryLogin
 
 LOGIN = AddRegistryLogin(registry="https://Registry.test:5000/", username="ann", password="pw")
@@ -58,6 +61,20 @@ def test_a_login_that_the_registry_does_not_accept_is_not_stored() -> None:
         with pytest.raises(Conflict, match=r"docker\.io does not accept this login: unauthorized"):
             yard.ask(AddRegistryLogin(username="ann", password="wrong"))
         assert yard.ask(DescribeRegistryLogins())["results"] == []
+
+
+@pytest.mark.slow
+def test_a_registry_that_cannot_be_reached_does_not_blame_the_password(monkeypatch: pytest.MonkeyPatch) -> None:
+    def refuse(*_: object) -> Iterator[None]:
+        yield from ()
+        raise EngineRefused('Get "https://registry.test:5000/v2/": dial tcp: connect: connection refused')
+
+    with EngineYard(nodes=1) as yard:
+        monkeypatch.setattr(type(yard.engine.images), "check_login", refuse)
+        yard.begin()
+        with pytest.raises(Conflict, match="cannot be checked.*connection refused") as refusal:
+            yard.ask(LOGIN)
+        assert "password" not in refusal.value.hint
 
 
 @pytest.mark.parametrize(
