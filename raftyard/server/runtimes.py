@@ -5,6 +5,7 @@ DATA/.runtimes/   no cluster's folder begins with a dot
   id-is-empty     see installation_id.py
   network.key     from which the keys of encrypted networks are derived
   web-ports-taken exists while another proxy owns the ports for domains
+  web-ports-were-taken   stays after that proxy has gone
   web-ports-used  exists while the web server owns them
   output.sqlite   the output of ended replicas
   replicas volumes images.json   the runtimes' own

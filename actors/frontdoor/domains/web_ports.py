@@ -1,5 +1,5 @@
 """Adapts a deployment to the owner of the web ports. If another proxy has them, Traefik labels are left to that
-proxy."""
+proxy. Until a first proxy has come, so are the labels that expect one, because it may add a login to them."""
 
 from collections.abc import Callable, Sequence
 from functools import partial
@@ -28,7 +28,12 @@ class WebPorts(Part):
     """Asks this host's DomainPublisher whether another program owns the web ports."""
 
     def settle(
-        self, stack: str, read: StackSpec, read_without_labels: Callable[[], StackSpec], by: Author
+        self,
+        stack: str,
+        read: StackSpec,
+        read_without_labels: Callable[[], StackSpec],
+        read_before_traefik: Callable[[], StackSpec],
+        by: Author,
     ) -> Promise[tuple[StackSpec, PortOwner | None]]:
         """Return a promise of the deployment as it applies on this host, and of the other owner of the web ports, if
         there is one. The promise fails with NotPermitted if a token for single stacks adds a domain that would need
@@ -38,8 +43,11 @@ class WebPorts(Part):
         claims = claims_of([(name, stack, spec) for name, spec in read.services])
         question = partial(FindPortOwner, cluster=self._offer.cluster, stack=stack, claims=claims, keeps=read.inactive)
 
-        def answered(owner: PortOwner | None) -> tuple[StackSpec, PortOwner | None]:
+        def answered(answer: tuple[PortOwner | None, bool]) -> tuple[StackSpec, PortOwner | None]:
+            owner, had_owner = answer
             if owner is None:
+                if read.networking.beside_traefik and not had_owner:
+                    return read_before_traefik(), None
                 return read, None
             settled = read_without_labels()
             if stack in (by.stacks or ()):
@@ -49,7 +57,7 @@ class WebPorts(Part):
                 settled = replace(settled, ignored=(*settled.ignored, ("$.services", why)))
             return settled, owner
 
-        return self._questions.ask_one(DOMAIN_PUBLISHER, question, ANSWER_S).then(answered)
+        return self._questions.ask_one(DOMAIN_PUBLISHER, question, ANSWER_S, late=(None, False)).then(answered)
 
     def add_to_plan(self, plan: PlanView, read: StackPlanRequest, owner: PortOwner | None) -> PlanView:
         """If another program owns the web ports, replace the plan's notes about where domains answer with notes that

@@ -17,8 +17,8 @@ class ClusterSites(Message, frozen=True, kw_only=True, gc=False):
 
 class FindPortOwner(Message, frozen=True, kw_only=True, gc=False):
     """From a front door of this host: who would own the web ports if a stack replaced its present claims with these
-    `claims`? The services that it `keeps` retain their claims. The value of the `NodeAnswer` is a `PortOwner`, or None
-    if the web server may have the ports."""
+    `claims`? The services that it `keeps` retain their claims. The value of the `NodeAnswer` is a pair: the
+    `PortOwner`, or None if the web server may have the ports, and whether they have ever had another owner."""
 
     ref: int
     reply_to: str

@@ -199,7 +199,9 @@ class DomainPublisher(Actor):
                 self._note_sites(message)
                 self._note_claims(message)
             case FindPortOwner():
-                answer = NodeAnswer(ref=message.ref, node=DOMAIN_PUBLISHER, value=self._find_next_owner(message))
+                owner = self._find_next_owner(message)
+                had_owner = self._taken_ports is not None and self._taken_ports.has_had_owner()
+                answer = NodeAnswer(ref=message.ref, node=DOMAIN_PUBLISHER, value=(owner, had_owner))
                 self.context.send(message.reply_to, answer)
             case KnownCertificates():
                 self._certificates = message

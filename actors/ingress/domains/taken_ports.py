@@ -63,6 +63,7 @@ class TakenPorts:
     def __init__(self, marker: Path, addresses: WebAddresses, replica_ports: Callable[[], Collection[int]]) -> None:
         self._marker = marker
         self._own_marker = marker.with_name("web-ports-used")
+        self._past_marker = marker.with_name("web-ports-were-taken")
         self._release = f"`sudo rm {quote(str(marker))}`"
         self._addresses = addresses
         self._replica_ports = replica_ports
@@ -80,6 +81,10 @@ class TakenPorts:
     def has_owner(self) -> bool:
         """Check whether the ports are recorded as somebody else's."""
         return os.path.exists(self._marker)
+
+    def has_had_owner(self) -> bool:
+        """Check whether the ports were ever recorded as somebody else's."""
+        return os.path.exists(self._past_marker)
 
     def find_owner(
         self, now_s: float, claimant: PortOwner | None, sites: Sites, proxy_ports: Collection[int], *, is_idle: bool
@@ -139,6 +144,8 @@ class TakenPorts:
         self._unclaimed_since_s = None
         if self._read_marker() != owner:
             replace_file(self._marker, owner.encode())
+        if not self.has_had_owner():
+            replace_file(self._past_marker, b"")
         self._own_marker.unlink(missing_ok=True)
 
 

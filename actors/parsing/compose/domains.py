@@ -33,7 +33,8 @@ def read_labels(drafts: Mapping[str, Draft], notes: Notes, networking: Networkin
         domains, found = domains_of(routers)
         for router, label, why in found:
             notes.ignore(f"{drafts[router.owner].path}.labels.{label}", why)
-        if domains and (selected := networking.select_domains(name, domains)):
+        is_external = _has_external_network(drafts[name])
+        if domains and (selected := networking.select_domains(name, domains, has_external_network=is_external)):
             drafts[name].put("domains", "labels", selected)
 
 
@@ -52,6 +53,12 @@ def _items(value: object) -> Sequence[object]:
 
 def _is_job(draft: Draft) -> bool:
     return draft.get("mode") in ("replicated-job", "global-job", "cron")
+
+
+def _has_external_network(draft: Draft) -> bool:
+    networks = draft.get("networks")
+    joined = networks.values() if isinstance(networks, Mapping) else ()
+    return any(isinstance(network, Mapping) and network.get("external") for network in joined)
 
 
 def _labels(draft: Draft) -> dict[str, str]:

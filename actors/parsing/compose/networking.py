@@ -26,6 +26,8 @@ class Destination(NamedTuple):
     known: KnownStack
     here: tuple[str, ...]
     elsewhere: tuple[str, ...] = ()
+    awaits_traefik: bool = False
+    """Whether no other proxy has had the host's web ports yet, so that a Traefik may still come."""
 
 
 class StatedNetworking(msgspec.Struct, kw_only=True):
@@ -39,6 +41,8 @@ class StatedNetworking(msgspec.Struct, kw_only=True):
     """The services that are in Docker's bridge if their stack has Docker's networking."""
     labelled: set[str] = set()
     """The services whose Traefik labels are domains in other stacks."""
+    beside_traefik: set[str] = set()
+    """The `labelled` services that join an external network, as they do to meet a Traefik outside of their stack."""
     limited: set[str] = set()
     """The services whose ports are bound to an address, or closed, by the settings of their networks."""
 
@@ -84,7 +88,7 @@ class NetworkingReader:
         would request. Otherwise, return None."""
         if self._destination is None:
             return None
-        known, here, elsewhere = self._destination
+        known, here, elsewhere, _ = self._destination
         stored = known.networking
         has_host = stored is not None and not set(stored.nodes).isdisjoint((*here, *elsewhere))
         had_networks = stored is not None and stored.docker_networks
@@ -124,11 +128,13 @@ class NetworkingReader:
         outside = self._known.networking.outside_bridge if self._known.networking else ()
         return self.is_dockers and f"{self._stack}_{name}" not in outside
 
-    def select_domains(self, name: str, domains: list[Any]) -> list[Any]:
+    def select_domains(self, name: str, domains: list[Any], *, has_external_network: bool) -> list[Any]:
         """Select which of the domains in its labels a service gets. Under Compose, another proxy has read these
         labels, and may have kept the service private."""
         self.stated.labelled.add(name)
-        if not self.is_dockers:
+        if has_external_network:
+            self.stated.beside_traefik.add(name)
+        if not (self.is_dockers or self._awaits_traefik(name, domains)):
             return domains
         served: list[Any] = []
         new: list[Any] = []
@@ -138,6 +144,15 @@ class NetworkingReader:
             self._notes.add(f"$.services.{name}.labels", _explain_request([*served, *new]))
         return served
 
+    def _awaits_traefik(self, name: str, domains: list[Any]) -> bool:
+        """Check whether the labels of a service are meant for a Traefik that is not there yet. A service whose domains
+        Raftyard already serves, perhaps under another name, keeps them."""
+        if not (self._destination and self._destination.awaits_traefik and name in self.stated.beside_traefik):
+            return False
+        if (last := self._last_spec(name)) and last.domains:
+            return False
+        return not any(self._has_route(domain["name"], domain.get("path", "")) for domain in map(spelled_out, domains))
+
     def _is_served(self, name: str, domain: Any) -> bool:
         """Check whether the stack got this domain and path from labels before its networking was recorded, and still
         serves them."""
@@ -146,6 +161,9 @@ class NetworkingReader:
             return False
         if (last := self._last_spec(name)) and find_route(last.domains, host, path):
             return True
+        return self._has_route(host, path)
+
+    def _has_route(self, host: str, path: str) -> bool:
         specs = (self._known.services or self._known.removed).values()
         return any((route.name, route.path) == (host, path) for spec in specs for route in spec.domains)
 

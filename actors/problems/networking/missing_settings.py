@@ -72,7 +72,8 @@ def _state_reading(name: str, spec: ServiceSpec, stated: StatedNetworking, *, is
     settings: Settings = {}
     if name in stated.bridged and (spec.network_mode == "bridge") != is_dockers:
         settings["network_mode"] = spec.network_mode
-    if name in stated.labelled and bool(spec.domains) == is_dockers:
+    leaves_labels = is_dockers or name in stated.beside_traefik
+    if name in stated.labelled and bool(spec.domains) == leaves_labels:
         settings["domains"] = spec_view(spec).get("domains", [])
     return settings
 

@@ -16,13 +16,15 @@ from raftyard.actors.ingress.domains.taken_ports import FREE_S, PortOwner, Taken
 from raftyard.actors.ingress.domains.web_server import SimulatedWebServer
 from raftyard.actors.messages import Author, cluster_actor
 from raftyard.actors.orchestrator import OrchestratorSettings, start_orchestrator
-from raftyard.actors.requests import ChangeStack, DescribePlan, DescribeStackDocument
+from raftyard.actors.requests import ChangeStack, DescribePlan, DescribeStackDocument, RemoveStack
 from raftyard.actors.runtimes.simulated.runtime import SimulatedEngine
 from raftyard.actors.state.specs.domains import PortClaim
 from raftyard.actors.system import Virtual
 
 LABELS = {"traefik.enable": "true", "traefik.http.routers.blog.rule": "Host(`blog.test`)"}
 LABELLED = {"image": "blog", "labels": LABELS}
+NETWORKS = {"proxy": {"external": True}}
+BESIDE_TRAEFIK = LABELLED | {"networks": ["proxy"]}
 WITH_DOMAIN = {"image": "shop", "x-raftyard": {"domains": ["shop.test"]}}
 CLAIMANT = PortOwner(port=80, problem="", cluster="0", stack="proxy")
 
@@ -53,7 +55,7 @@ class Host:
 
     def deploy(self, stack: str, *, is_token: bool = False, **services: Any) -> dict[str, Any]:
         by = Author(name="ci", stacks=(stack,)) if is_token else Author()
-        return self.ask(ChangeStack(stack=stack, body={"services": services}, by=by))
+        return self.ask(ChangeStack(stack=stack, body={"services": services, "networks": NETWORKS}, by=by))
 
     def served(self) -> list[str]:
         return [route.domain for route in self.web_server.routes]
@@ -104,6 +106,41 @@ def test_a_program_keeps_the_ports_until_an_administrator_releases_them(host: Ho
     Path(blog["warnings"][0]["message"].partition("sudo rm ")[2].removesuffix("`")).unlink()
     host.deploy("blog", web=LABELLED)
     assert host.served() == ["blog.test", "shop.test"]
+
+
+@pytest.mark.slow
+def test_labels_in_an_external_network_wait_for_traefik_until_it_is_retired(host: Host) -> None:
+    host.listener.close()
+    host.start()
+    for _ in range(2):
+        [warning] = host.deploy("blog", web=BESIDE_TRAEFIK)["warnings"]
+        assert '{domains: ["blog.test"]}' in warning["message"] and host.served() == []
+
+    host.deploy("proxy", web=host.proxy)
+    assert not host.deploy("blog", web=BESIDE_TRAEFIK)["warnings"]
+
+    host.ask(RemoveStack(stack="proxy"))
+    host.system.run(2 * FREE_S)
+    blog = host.deploy("blog", web=BESIDE_TRAEFIK)
+    assert host.served() == ["blog.test"]
+    assert blog["missing_settings"]["services"]["web"]["x-raftyard"]["domains"][0]["name"] == "blog.test"
+
+
+@pytest.mark.slow
+def test_a_service_in_an_external_network_keeps_the_domains_that_it_has(host: Host) -> None:
+    host.listener.close()
+    host.start()
+    host.deploy("blog", web=LABELLED)
+    moved = BESIDE_TRAEFIK | {"labels": {"traefik.http.routers.moved.rule": "Host(`moved.test`)"}}
+    admin = BESIDE_TRAEFIK | {"labels": {"traefik.http.routers.admin.rule": "Host(`admin.test`)"}}
+    for services, domain in [
+        ({"web": BESIDE_TRAEFIK, "admin": admin}, "blog.test"),
+        ({"renamed": BESIDE_TRAEFIK}, "blog.test"),
+        ({"renamed": moved}, "moved.test"),
+    ]:
+        blog = host.deploy("blog", **services)
+        specs = [service["spec"] for service in blog["services"] if not service.get("is_leaving")]
+        assert [route["name"] for spec in specs for route in spec.get("domains", ())] == [domain]
 
 
 @pytest.mark.slow
