@@ -98,6 +98,24 @@ def test_without_a_record_the_job_only_runs_if_it_is_named_alone(shop):
     assert shop.migrations == [1, 1]
 
 
+def test_a_job_with_unread_files_runs_before_each_new_image_that_waits_for_it(shop):
+    deploy(shop, 1, unread_inputs=["migrate"])
+    task = shop.next_task()
+    deployed = deploy(shop, 2, unread_inputs=["migrate"])
+    assert [start for start in shop.started_since(task) if start[0] != "worker"] == [("migrate", 1), ("web", 2)]
+    assert "uncertain_jobs" not in deployed
+    assert deploy(shop, 2, unread_inputs=["migrate"])["version"] == deployed["version"]
+
+    document = describe(shop, 2, unread_inputs=["migrate"])
+    document["services"]["worker"]["image"] = "shop:3"  # It does not wait for the job.
+    shop.follow(shop.sim.ask(r.ChangeStack(stack="shop", body=document), "up"))
+    assert shop.migrations == [1, 1]
+
+    document["services"]["worker"] |= {"image": "shop:4", "depends_on": ["web"]}
+    shop.follow(shop.sim.ask(r.ChangeStack(stack="shop", body=document), "up"))
+    assert shop.migrations == [1, 1, 1]
+
+
 def describe_files(*mounts, ended_ms=None):
     return {"job_files": {"migrate": {"mounts": mounts, "ended_ms": ended_ms}}}
 
