@@ -283,12 +283,12 @@ def holds_settings(path: RelativePath) -> bool:
 
 
 def _is_written(path: RelativePath, content: LocalContent) -> bool:
-    """Guess whether replicas actually write to a path that is mounted as writable. An empty file is assumed to have
-    been created for them to write to."""
+    """Guess whether replicas actually write to a path that is mounted as writable. A file that is empty, or only has
+    an empty JSON value, is assumed to have been created for them to write to."""
     if any(file.is_data for file in content.files):
         return True
     if content.kind == "file":
-        return any(not file.content for file in content.files)
+        return any(b"".join(file.content.split()) in (b"", b"{}", b"[]") for file in content.files)
     return not all(bind.read_only or _ONLY_READ.fullmatch(bind.target) for bind in path.binds)
 
 

@@ -210,6 +210,8 @@ def test_a_stack_keeps_the_mounts_that_were_allowed(shop: Shop, change: str) -> 
         ({n: n.encode() * 400_000 for n in "abc"}, [f"./{n}:/{n}:ro" for n in "abc"], "more than 1,048,576 bytes"),
         ({"app": b"SQLite format 3\0"}, ["./app:/app"], "looks like a file that programs write"),
         ({"state": b""}, ["./state:/state"], "looks like a file that programs write"),
+        ({"users.json": b"{}\n"}, ["./users.json:/app/users.json"], "looks like a file that programs write"),
+        ({"users.json": b"[ ]"}, ["./users.json:/app/users.json"], "looks like a file that programs write"),
         ({}, ["./nginx.conf:/etc/nginx.conf"], "./nginx.conf does not exist"),
         ({}, ["./data:/data", "./data/db:/db"], "./data/db is inside ./data"),
         ({"data/0@home": b""}, ["./data:/data"], "is the data directory of a Raftyard server"),
