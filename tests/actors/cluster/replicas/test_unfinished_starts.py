@@ -47,7 +47,7 @@ def test_an_import_outlasts_its_check_a_deployment_and_a_restart_of_the_server(k
 
 
 @pytest.mark.parametrize("restarts_server", [False, True])
-def test_a_replica_that_was_healthy_and_hangs_is_replaced(restarts_server):
+def test_a_replica_that_was_healthy_and_hangs_is_restarted(restarts_server):
     with EngineYard(nodes=1) as yard:
         deploy(yard, **DATA)
         yard.run(4)
@@ -56,7 +56,8 @@ def test_a_replica_that_was_healthy_and_hangs_is_replaced(restarts_server):
         if restarts_server:
             yard.kill_program()
             yard.start_program()
-        yard.until(lambda: yard.running_ids() not in ([], [first]), 20)
+        yard.until(lambda: len(yard.engine.starts) == 2, 20)
+        assert yard.running_ids() == [first]
 
 
 def test_a_recovery_after_an_unnoticed_docker_restart_is_left_running():
