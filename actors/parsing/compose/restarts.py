@@ -28,6 +28,18 @@ def restart_servers(specs: Mapping[str, ServiceSpec], given: Mapping[str, Mappin
     return completed
 
 
+def list_unrepeatable(specs: Mapping[str, ServiceSpec], given: Mapping[str, Mapping[str, Any]]) -> tuple[str, ...]:
+    """List the one-off tasks that ask for no restart. If a reboot interrupts one, a second run could repeat half of its
+    work. Everything else that was running starts again."""
+    needed = {name for spec in specs.values() for name in spec.depends_on}
+    names = []
+    for name, spec in specs.items():
+        is_server = serves(spec) or name in needed or is_database_server(spec)
+        if _has_policy(given[name]) and spec.restart.condition == "none" and not is_server:
+            names.append(name)
+    return tuple(names)
+
+
 def is_only_needed(spec: ServiceSpec, given: Mapping[str, Any]) -> bool:
     """Check whether an inferred restart policy has no other reason than that other services need this one."""
     return not (serves(spec) or given.get("deploy") or is_database_server(spec))

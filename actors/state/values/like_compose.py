@@ -33,6 +33,8 @@ class LikeCompose(msgspec.Struct, frozen=True, kw_only=True, omit_defaults=True)
     """The driver and options of the spec, if the template omits them (`Logging.only_rotates`)."""
     is_per_host: bool = False
     """Whether each host has one replica, so that the numbers of the containers do not tell them apart."""
+    is_unrepeatable: bool = False
+    """Whether a replica has failed if the end of its engine or machine interrupts it, instead of starting again."""
 
     def number_container(self, slot: int) -> int:
         """Return the number in the name of a container: `shop-web-1`."""
