@@ -9,6 +9,7 @@ from raftyard.actors import requests as r
 from raftyard.actors.frontdoor.services.job_reruns import repeat_jobs
 from raftyard.actors.parsing.compose.document import read_stack
 from raftyard.actors.parsing.compose.like_compose import FINDINGS
+from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.actors.state.specs.networking import KnownJob, KnownStack
 from raftyard.actors.state.specs.service import ServiceSpec
 
@@ -291,3 +292,16 @@ def test_a_deployment_can_keep_a_service_stopped(shop, keeps):
     deployed = shop.sim.ask(r.ChangeStack(stack="shop", body=document, keep_stopped=keeps), "save")
     assert shop.follow(deployed)["state"] == "succeeded"
     assert (shop.running("web"), shop.running("worker")) == ({2}, set() if keeps else {2})
+
+
+@pytest.mark.parametrize(("stopped", "state"), [("web", "failed"), ("worker", "succeeded")])
+def test_a_stop_fails_a_release_unless_that_leaves_the_service_alone(shop, stopped, state):
+    shop.release(1)
+    deployed = shop.deploy(shop.services(2) | {"worker": shop.services(1)["worker"]})
+    assert shop.sim.ask(r.DescribeRollout(services=versions_in([deployed])), "the verdict")["state"] == "in-progress"
+    stop = shop.sim.ask(r.StopService(service=f"shop_{stopped}"), "stop")
+
+    verdict = shop.follow(deployed)
+    assert verdict["state"] == state
+    assert ("shop_web was stopped" in verdict["message"]) == (state == "failed")
+    assert shop.follow(stop)["state"] == "succeeded"
