@@ -189,7 +189,7 @@ class VolumeBackups(TypedDict):
     to_restore: NotRequired[str]
     """The backup that a restore selects if it names none."""
     other_choice: NotRequired[str]
-    """Another backup that users may prefer: a newer one that was skipped, or an older, complete one."""
+    """Another backup that users may prefer: a newer one that was skipped, or an older one with fewer flaws."""
     waits_for: NotRequired[str]
     """The volume whose job is using the repository."""
     stuck: NotRequired[str]

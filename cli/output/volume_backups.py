@@ -165,7 +165,8 @@ def _describe_backup(shown: Answer, id: str) -> str:
     lacks = f"; it is incomplete, and lacks {some(found['lacks'], 'path')}" if "lacks" in found else ""
     empty = "; it is empty" if found.get("is_empty") else ""
     damaged = "; it is damaged, and lacks data that the repository has lost" if found.get("is_damaged") else ""
-    return f"backup {id}{age}{lacks}{empty}{damaged}"
+    unpaused = "; it may be inconsistent, because its services were not paused" if found.get("is_unpaused") else ""
+    return f"backup {id}{age}{lacks}{empty}{damaged}{unpaused}"
 
 
 def echo_other_choice(shown: Answer) -> None:

@@ -184,6 +184,18 @@ def test_a_volume_without_a_database_is_never_paused_for_its_upload(volume: Volu
     assert (without_copy.pauses.begun, second.is_unpaused, "not permitted" in second.no_copy_reason) == (0, True, True)
 
 
+@pytest.mark.parametrize("is_quick", [True, False])
+def test_a_release_without_a_copy_pauses_if_that_is_quick_and_never_fails_for_it(volume: Volume, is_quick) -> None:
+    volume.forbid_copies()
+    if not is_quick:
+        volume.instead("backup*release=7*", 'case "$*" in *unpaused*) ;; *) exit 124 ;; esac')
+    control = BackupControl()
+
+    _, made = volume.run("backup", may_pause=True, release=7, control=control)
+
+    assert (control.pauses.begun, made.release, made.is_unpaused) == (1, 7, not is_quick)
+
+
 @pytest.mark.parametrize("variable", ["TMPDIR", "RESTIC_CACHE_DIR"])
 def test_a_full_local_disk_deletes_no_backup(volume: Volume, disk: Path, variable: str) -> None:
     for _ in range(2):

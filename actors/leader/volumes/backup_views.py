@@ -236,7 +236,8 @@ def backup_problems(state: ClusterState, wall_ms: int, stuck: Mapping[str, str])
             jobs = some(record.repeated_jobs, "job")
             yield problem("jobs-repeated", jobs=jobs, volume=backup.volume, time_ms=record.restored_ms)
         if newest is not None and newest.no_copy_reason and not backup.settings.never_pause:
-            kind = "backup-without-copy" if backup.settings.pause and not newest.is_unpaused else "backup-without-pause"
+            was_paused = (backup.settings.pause or newest.release) and not newest.is_unpaused
+            kind = "backup-without-copy" if was_paused else "backup-without-pause"
             yield problem(kind, service=backup.service, volume=backup.volume, why=newest.no_copy_reason)
         if newest is not None and newest.is_cut:
             yield problem("backup-damaged", service=backup.service, volume=backup.volume)

@@ -15,7 +15,7 @@ MAX_MANUAL_AGE_MS = 48 * 3_600_000
 class RestoreChoice(NamedTuple):
     """The backup to restore.
 
-    `other` is the backup that a user may prefer: a newer one that was skipped, or an older one that is complete."""
+    `other` is the backup that a user may prefer: a newer one that was skipped, or an older one with fewer flaws."""
 
     backup: Snapshot | None = None
     other: Snapshot | None = None
@@ -28,7 +28,8 @@ class RestoreChoice(NamedTuple):
 def choose_backup(record: BackupRecord, settings: VolumeBackup, wall_ms: int) -> RestoreChoice:
     """Choose the newest backup with files. If that is incomplete, prefer a complete one that is not overdue. A restore
     that has gone back has given up the newer ones. A cut backup is only chosen if no other has files, and its restore
-    then needs consent."""
+    then needs consent. A backup without its pause is not skipped, because it is usually fine, whereas an older one
+    surely lacks data."""
     filled = [backup for backup in record.snapshots or () if not backup.is_replaced and backup.history != EMPTY]
     if not filled:
         return RestoreChoice(record.newest)
@@ -38,10 +39,17 @@ def choose_backup(record: BackupRecord, settings: VolumeBackup, wall_ms: int) ->
     complete = next((backup for backup in reversed(filled) if not backup.lacks), None)
     if complete is None or complete == filled[-1]:
         skipped = None if record.newest == filled[-1] else record.newest
-        return RestoreChoice(filled[-1], skipped)
+        return RestoreChoice(filled[-1], skipped or _find_paused_alternative(filled))
     if _is_too_old(complete, filled, settings, wall_ms):
         return RestoreChoice(filled[-1], complete)
     return RestoreChoice(complete, filled[-1])
+
+
+def _find_paused_alternative(backups: Sequence[Snapshot]) -> Snapshot | None:
+    """Find the last backup that did not have to do without its pause, if the newest one did."""
+    if not backups[-1].is_unpaused:
+        return None
+    return next((backup for backup in reversed(backups) if not backup.is_unpaused), None)
 
 
 def _find_returned_to(record: BackupRecord) -> Snapshot | None:

@@ -2,7 +2,7 @@
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager
+from contextlib import closing, contextmanager, suppress
 from functools import partial
 from urllib.parse import quote
 
@@ -52,8 +52,10 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
     if place.source != place.data:
         result = _upload_copy(repository, tags)
     elif pauses:
-        upload = partial(repository.upload, _PAUSED_UPLOAD, tags, "--parent", _upload_early(repository))
-        result = _run_paused(repository, lambda limit: upload(limit=limit))
+        parent, _ = _upload_early(repository)
+        result = _upload_paused(repository, tags, parent)
+    elif task.control.no_copy_reason:
+        result = _upload_without_copy(repository, tags)
     else:
         result = repository.upload("the upload", tags, *choose_parent(repository))
     confirm_snapshot(repository, result, indexes)
@@ -72,8 +74,6 @@ def _describe_task(task: BackupTask) -> list[str]:
         tags.append(output.REPAIRED)
     if task.control.no_copy_reason:
         tags.append(f"{output.NO_COPY}={quote(task.control.no_copy_reason)}")
-    if task.control.no_copy_reason and not task.settings.pause:
-        tags.append(output.UNPAUSED)
     if task.project_name:
         tags.append(f"{output.PROJECT}={quote(task.project_name)}")
     return tags
@@ -98,8 +98,24 @@ def _upload_copy(repository: Repository, tags: tuple[str, ...]) -> Result:
     return result
 
 
-def _upload_early(repository: Repository) -> str:
-    """Upload the volume while its services run, and return the ID of the last snapshot."""
+def _upload_without_copy(repository: Repository, tags: tuple[str, ...]) -> Result:
+    """Upload a volume that may do without its pause. Only this backup can undo a release's migration, so a release
+    still tries a short pause. It does not fail if that takes too long, because most volumes have no database."""
+    if repository.task.release:
+        parent, was_quick = _upload_early(repository)
+        if was_quick:
+            with suppress(EngineRefused):
+                return _upload_paused(repository, tags, parent)
+    return repository.upload("the upload", (*tags, output.UNPAUSED), *choose_parent(repository))
+
+
+def _upload_paused(repository: Repository, tags: tuple[str, ...], parent: str) -> Result:
+    upload = partial(repository.upload, _PAUSED_UPLOAD, tags, "--parent", parent)
+    return _run_paused(repository, lambda limit: upload(limit=limit))
+
+
+def _upload_early(repository: Repository) -> tuple[str, bool]:
+    """Upload the volume while its services run. Returns the ID of the last snapshot, and whether that was quick."""
     short_s = limit_pause(repository.task).ends_itself_s or SHORT_UPLOAD_S
     options = choose_parent(repository)
     for _ in range(MAX_EARLY_UPLOADS):
@@ -109,9 +125,9 @@ def _upload_early(repository: Repository) -> str:
         repository.checked(repository.script('sync -f "$DATA"', "writing the volume to its disk", limit=_SYNC))
         id = output.saved_id(repository.upload_unfinished(*options))
         if time.monotonic() - began_s < short_s:
-            break
+            return id, True
         options = "--parent", id
-    return id
+    return id, False
 
 
 def _run_paused(repository: Repository, command: Callable[[Limit], Result]) -> Result:

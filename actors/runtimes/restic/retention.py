@@ -2,8 +2,8 @@
 
 These are the rules of `restic forget`, in UTC, with three additions. First, the last backup of every history is kept,
 so that data that has started again from scratch never displaces the earlier data. Second, a damaged or incomplete
-backup never displaces a better one. Third, rules by period also keep all recent backups, because the last backup of a
-day may have been made after a mishap.
+backup never displaces a better one, and backups without their pause never displace the last one that had it. Third,
+rules by period also keep all recent backups, because the last backup of a day may have been made after a mishap.
 """
 
 from collections.abc import Callable, Collection, Hashable, Sequence
@@ -41,6 +41,8 @@ def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:
     whole = [backup for backup in backups if not backup.is_cut]
     complete = [backup for backup in whole if not backup.lacks]
     staying = _select_ids(backups, keep) | _select_ids(whole, keep) | _select_ids(complete, keep)
+    consistent = [backup.id for backup in complete if not backup.is_unpaused]
+    staying.update(consistent[-1:])
     return tuple(snapshot for snapshot in snapshots if snapshot.is_replaced or snapshot.id in staying)
 
 

@@ -41,6 +41,11 @@ def test_a_cut_backup_displaces_neither_a_complete_nor_an_incomplete_one() -> No
     assert kept_hours(snapshots, Keep(last=1)) == [3, 2, 0]
 
 
+def test_the_last_backup_with_a_pause_stays_beside_newer_ones_without() -> None:
+    snapshots = [made(4), made(3), *[made(hours, is_unpaused=True) for hours in (2, 1, 0)]]
+    assert kept_hours(snapshots, Keep(last=2)) == [3, 1, 0]
+
+
 def test_the_last_backup_of_each_history_and_replaced_data_are_always_kept() -> None:
     snapshots = [made(9), made(8), made(7, history="a"), made(6, history="a", is_replaced=True)]
     snapshots += [made(hours, history="b") for hours in (3, 2, 1)]

@@ -12,7 +12,12 @@ from raftyard.actors.state.tables.volume_backups import BackupRecord
 from raftyard.actors.state.values.volume_backups import EMPTY, Snapshot
 
 NOON_MS = 1_798_113_600_000
-KINDS = {"complete": {}, "lacking": {"lacks": ("/data/logs",)}, "empty": {"history": EMPTY}}
+KINDS = {
+    "complete": {},
+    "lacking": {"lacks": ("/data/logs",)},
+    "empty": {"history": EMPTY},
+    "unpaused": {"is_unpaused": True},
+}
 
 
 @pytest.mark.parametrize(
@@ -26,6 +31,9 @@ KINDS = {"complete": {}, "lacking": {"lacks": ("/data/logs",)}, "empty": {"histo
         ("", {49: "complete", 1: "lacking"}, "1", "49"),
         ("0 3 * * *", {57: "lacking", 9: "empty"}, "57", "9"),
         ("0 3 * * *", {33: "empty", 9: "empty"}, "9", None),
+        ("0 3 * * *", {57: "complete", 33: "complete", 9: "unpaused"}, "9", "33"),
+        ("0 3 * * *", {33: "unpaused", 9: "unpaused"}, "9", None),
+        ("0 3 * * *", {33: "unpaused", 9: "complete"}, "9", None),
     ],
 )
 def test_a_complete_backup_only_wins_while_it_is_recent(schedule, by_hours, chosen, other) -> None:
