@@ -430,3 +430,19 @@ def test_keep_makes_room_in_a_full_repository_and_a_restore_may_do_without(volum
     _, newest = volume.run("backup", keep=Keep(last=1))
     assert newest not in before
     volume.run("check", snapshot=newest.id)
+
+
+def test_keep_spares_the_backups_that_another_cluster_makes_of_its_volume(volume: Volume) -> None:
+    staging = volume.data
+    volume.run("backup")
+    volume.data = volume.folder / "production"  # It is created later, and so has another history.
+    volume.data.mkdir()
+    (volume.data / "orders").write_text("real")
+    for _ in range(2):
+        before = volume.run("backup")
+    own, *foreign = [backup for backup in before if backup.history]
+
+    volume.data = staging
+    after = volume.run("backup", keep=Keep(last=1))
+
+    assert {*foreign} <= {*after} and own not in after

@@ -43,6 +43,7 @@ def add_snapshot(repository: Repository, *tags: str, pauses: bool = False) -> No
     task, place = repository.task, repository.place
     measured = repository.script(_MEASURE, "measuring the volume", EMPTY, place.source, *place.nested.values())
     history, size, *marks = repository.checked(measured).split()
+    repository.history = history
     if "replaced" in tags and history == EMPTY:
         return
     if task.is_read_only:

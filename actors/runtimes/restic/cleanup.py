@@ -105,7 +105,9 @@ def _list_expired(repository: Repository, listing: output.Listing, *, spares_rec
     backups = [_examine(repository, stored) for stored in listing.backups]
     retagged = [stored.id[:8] for stored in listing.backups if stored.original[:8] in task.kept_snapshots]
     held = [*task.kept_snapshots, *retagged]
-    kept = {backup.id for backup in retention.kept_with_releases(backups, task.settings.keep, held)}
+    foreign = retention.select_foreign_ids(backups, repository.history)
+    own = [backup for backup in backups if backup.id not in foreign]
+    kept = foreign | {backup.id for backup in retention.kept_with_releases(own, task.settings.keep, held)}
     if spares_recent:
         recent = retention.select_recent(backups, task.settings.keep, time.time_ns() // 1_000_000)
         kept |= {backup.id for backup in recent}

@@ -54,6 +54,8 @@ class Repository:
         self.task = task
         self.variables: dict[str, str] = {}
         """Added to the environment of commands."""
+        self.history = task.history
+        """The history of the data that is being backed up. For a volume, it is set once that has been measured."""
         self.cuts = Cuts(memory.locate_trees(task), self._count_contents)
         self._memory = memory
         self._address = hidden_text(task.settings.to).rstrip("/")

@@ -10,7 +10,7 @@ from collections.abc import Callable, Collection, Hashable, Sequence
 from datetime import UTC, datetime
 
 from ...state.specs.backups import Keep
-from ...state.values.volume_backups import Snapshot
+from ...state.values.volume_backups import EMPTY, Snapshot
 
 _PERIODS: dict[str, Callable[[datetime], Hashable]] = {
     "hourly": lambda time: (time.date(), time.hour),
@@ -30,6 +30,19 @@ def select_recent(snapshots: Sequence[Snapshot], keep: Keep, now_ms: int) -> tup
     if keep == Keep(last=keep.last):
         return ()
     return tuple(backup for backup in snapshots if now_ms - backup.time_ms < RECENT_MS)
+
+
+def select_foreign_ids(snapshots: Sequence[Snapshot], own: str) -> set[str]:
+    """Select the backups that another cluster may have made, which `keep` neither counts nor deletes.
+
+    The histories of one cluster follow each other. So a history is foreign if it has continued since the first
+    backup of the `own` history. Empty backups prove nothing, because a volume may be empty from time to time.
+    """
+    histories = [snapshot.history for snapshot in snapshots if not snapshot.is_replaced]
+    if own not in histories:
+        return set()
+    foreign = set(histories[histories.index(own) :]) - {own, EMPTY}
+    return {snapshot.id for snapshot in snapshots if snapshot.history in foreign}
 
 
 def kept(snapshots: Sequence[Snapshot], keep: Keep) -> tuple[Snapshot, ...]:

@@ -46,6 +46,15 @@ def test_the_last_backup_with_a_pause_stays_beside_newer_ones_without() -> None:
     assert kept_hours(snapshots, Keep(last=2)) == [3, 1, 0]
 
 
+@pytest.mark.parametrize(
+    ("histories", "foreign"),
+    [("a a", []), ("a a b b", []), ("b empty b", []), ("a b a", [0, 2]), ("z a a b a b", [1, 2, 4])],
+)
+def test_a_history_that_continues_beside_the_own_one_is_foreign(histories: str, foreign: list[int]) -> None:
+    snapshots = [Snapshot(id=str(at), time_ms=at, history=history) for at, history in enumerate(histories.split())]
+    assert sorted(map(int, retention.select_foreign_ids(snapshots, "b"))) == foreign
+
+
 def test_the_last_backup_of_each_history_and_replaced_data_are_always_kept() -> None:
     snapshots = [made(9), made(8), made(7, history="a"), made(6, history="a", is_replaced=True)]
     snapshots += [made(hours, history="b") for hours in (3, 2, 1)]
