@@ -2,6 +2,7 @@
 
 import json
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 from served_simulation import served_simulation
@@ -274,3 +275,27 @@ def test_a_variable_that_never_had_a_value_does_not_stop_other_changes(served):
 
     deploy(served, service("1.2", MODE="fast", DEBUG="1"))
     assert deploy(served, service("1.3", MODE="")).exit_code == 0
+
+
+@pytest.mark.parametrize(
+    ("name", "options", "answer", "is_deployed"),
+    [
+        ("shop-db-1", (), None, False),
+        ("shop-db-1", (), "y\n", True),
+        ("shop-db-1", ("--yes",), None, True),
+        ("shop-db-1.handover", (), None, True),
+    ],
+)
+def test_a_stack_only_starts_beside_the_anonymous_volumes_of_compose_if_the_user_agrees(
+    served, monkeypatch, name, options, answer, is_deployed
+):
+    container = SimpleNamespace(
+        name=name, project="shop", folder="", anonymous_volumes={"/data": "a" * 64}, is_offer="handover" in name
+    )
+    engine = SimpleNamespace(list_compose_containers=lambda *_: [container], list_volume_names=list)
+    monkeypatch.setattr(deployment, "find_local_engine", lambda _: engine)
+
+    result = deploy(served, db("/data"), *options, answer=answer)
+
+    assert (result.exit_code == 0, bool(served.client.services())) == (is_deployed, is_deployed), result.output
+    assert is_deployed or "raftyard up -p shop" in result.output

@@ -170,7 +170,7 @@ def test_anonymous_data_follows_the_project_through_every_command(notes: MovingP
 def test_a_stack_that_was_deployed_beside_compose_gets_its_data(notes: MovingProject) -> None:
     notes.run("docker compose up -d")
     assert notes.run(COUNT) == "1"
-    notes.run("raftyard stack deploy notes --wait")
+    notes.run("raftyard stack deploy notes --wait --yes")
     notes.run("raftyard up --yes")
     assert notes.run(COUNT) == "2"
     notes.run("docker volume prune -f")
@@ -213,8 +213,7 @@ def test_stack_deploy_says_how_to_get_the_anonymous_data_of_compose(notes: Movin
     notes.run("docker compose up -d")
     assert notes.run(COUNT) == "1"
     notes.run("docker compose stop")
-    for command in re.search("run: (.*)", notes.run("raftyard stack deploy notes --wait"))[1].split(" && "):
-        notes.run(command)
+    notes.run(re.search("run: (.*)", notes.run("raftyard stack deploy notes --wait", code=1))[1])
     assert notes.run(COUNT) == "2"
 
 
