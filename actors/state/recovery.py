@@ -8,6 +8,7 @@ from .machine import ClusterState
 from .nodes.hosts import Hosts
 from .rules import Rules
 from .services.dependencies import wait_for_dependencies
+from .services.stopping import stop_replicas
 from .specs.backups import VolumeBackup
 from .specs.service import ServiceSpec
 from .specs.volumes import LOST, Volume, is_anonymous
@@ -104,6 +105,9 @@ def prepare_new_machine(state: ClusterState, now_ms: int, *, is_trial: bool) -> 
                 service.set_restarts(b"")
                 service.set_replicas(0)
                 tables.services.settle(service)
+            elif is_trial and state.runtime_of(service.record()) == "process":
+                # No firewall confines a process, so the user has to start it.
+                stop_replicas(tables, change, service)
     tables.notices.clear()
     tables.databases.clear()
     standbys.review(tables, change)

@@ -59,7 +59,7 @@ def restore_cluster(
     for need in needs:
         click.echo(printable(f"Stack {need.permission.stack} keeps its permission for {need.text}."))
     if trial:
-        _warn_of_processes(states)
+        _name_processes(states)
     _confirm(is_trial=trial, is_sure=is_sure)
     permissions = [need.permission for need in needs]
     if all(permission.name != repository for permission in permissions):
@@ -107,16 +107,17 @@ def _print_contents(archive: ClusterArchive, snapshot: Snapshot, states: dict[st
         click.echo("\n- ".join(["These have no backup, and cannot be brought back:", *gaps]))
 
 
-def _warn_of_processes(states: dict[str, ClusterState]) -> None:
+def _name_processes(states: dict[str, ClusterState]) -> None:
     records = [(state, service.record()) for state in states.values() for service in state.service_table()]
     if names := [record.name for state, record in records if state.runtime_of(record) == "process"]:
-        click.echo(f"warning: processes can still reach the outside, with their real secrets: {', '.join(names)}")
+        click.echo(f"These processes stay stopped, because they could reach the outside: {', '.join(names)}.")
+        click.echo("To run one with its real secrets anyway, use `raftyard start NAME`.")
 
 
 def _confirm(*, is_trial: bool, is_sure: bool) -> None:
     click.echo(
         "A trial makes no backups, runs no schedules and sends no notifications. Its containers cannot reach the "
-        "outside."
+        "outside, and volumes in the network are read-only."
         if is_trial
         else "This server continues the backups and notifications. If the original still runs, use --trial instead."
         "\nAny data that it has under the name of a restored volume is backed up, and then replaced."

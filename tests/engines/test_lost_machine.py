@@ -42,7 +42,7 @@ class Machine:
             self.yard = YardProcess(self.folder, *words, RUNTIME="process", NODES="1", TOKEN="token")
             return self.yard.wait_for_line("leads cluster 0")
         variables = os.environ | {"TOKEN": "token", "PORT": str(self.yard.base if self.yard else 1)}
-        variables |= {"RESTIC_PASSWORD": PASSWORD}
+        variables |= {"RESTIC_PASSWORD": PASSWORD, "RAFTYARD_API": f"http://127.0.0.1:{variables['PORT']}"}
         command = [Path(sys.executable).with_name(program), *words]
         ran = subprocess.run(command, cwd=self.folder, env=variables, capture_output=True, text=True, check=False)
         assert ran.returncode == 0 or words == ["status"], ran.stdout + ran.stderr
@@ -112,6 +112,8 @@ def test_a_trial_gets_everything_from_the_repository_and_leaves_it_unchanged(tmp
         files = {file: file.stat().st_mtime_ns for file in to.rglob("*")}
 
         new.run(re.search("raftyard serve .*", new.run(f"{restore} --trial --data data"))[0])
+        until(new.orders)
+        new.run("raftyard start shop_db")
         until(lambda: "All is well: the only replica is running" in new.run("raftyard status"))
         assert new.orders().read_text() == "a year of orders"
         assert "OUTPUT_DAYS=3\n" in (new.folder / "data/restored.env").read_text()

@@ -194,6 +194,13 @@ def is_on_one_engine(mount: Mount) -> bool:
     return mount.driver_opts.get("type", "") not in _IN_MEMORY_OR_NETWORK
 
 
+def is_in_network(mount: Mount) -> bool:
+    """Check whether the driver of a volume may keep its data on another machine."""
+    if mount.type != "volume" or not mount.source or _is_in_memory(mount):
+        return False
+    return not is_on_one_engine(msgspec.structs.replace(mount, anywhere=False))  # That also marks a cache on each host.
+
+
 def located(spec: ServiceSpec, owner: Owner) -> ServiceSpec:
     """The spec by which replicas are placed: the user's spec, plus where the data is."""
     names = volumes_of(spec, owner)

@@ -213,6 +213,18 @@ def test_a_trial_runs_no_schedules_and_confines_even_later_deployments(tmp_path:
         assert (new.ask(r.DescribeService(service="mailer"))["cron"]["next_run"] is None) == is_trial
 
 
+@pytest.mark.parametrize("is_trial", [False, True])
+def test_a_trial_stops_processes_until_the_user_starts_them(tmp_path: Path, is_trial: bool) -> None:
+    with Protected() as old:
+        old.deploy()
+        old.back_up()
+        old.ask(r.ChangeService(service="mailer", body={"command": ["mailer"], "runtime": "process"}))
+        new = Restored(old.ask, old.repositories, tmp_path, is_trial=is_trial)
+    with new:
+        new.until(lambda: "shop_db" in new.running(), 20)
+        assert bool(new.ask(r.DescribeService(service="mailer")).get("is_stopped")) == is_trial
+
+
 def test_settings_come_back_except_for_those_of_the_machine(tmp_path: Path) -> None:
     given = {"CERTIFICATES": "letsencrypt", "WEB_PORTS": "81,444", "ALLOW_MOUNTS": "/a:/b c", "PLAIN_HTTP": "0"}
     stored = portable_settings(load(tmp_path / ".env", given | {"DEFAULT_HOST": "10.0.0.1"}))

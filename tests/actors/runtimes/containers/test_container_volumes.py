@@ -4,7 +4,9 @@ from pathlib import Path
 
 import pytest
 from fake_engine import FakeEngine, wanted
+from msgspec.structs import replace
 
+from raftyard.actors.runtimes.containers.firewall.trials import confine_replica
 from raftyard.actors.runtimes.interface import EngineRefused, NamedVolume
 from raftyard.actors.state.specs.containers import Mount
 
@@ -44,3 +46,20 @@ def test_volumes_are_listed_whoever_created_them(tmp_path: Path) -> None:
             NamedVolume(name="blog", created_s=1767323045.0),
             NamedVolume(name="shop_data", created_s=1767323045.0, size_mib=3, users=("shop-db-1",)),
         )
+
+
+@pytest.mark.parametrize(
+    ("settings", "is_writable"),
+    [
+        ({}, True),
+        ({"anywhere": True}, True),
+        ({"driver_opts": {"type": "tmpfs", "device": "tmpfs"}}, True),
+        ({"driver_opts": {"type": "nfs", "o": "addr=nas", "device": ":/uploads"}}, False),
+        ({"driver": "rclone"}, False),
+    ],
+)
+@pytest.mark.parametrize("network_mode", ["", "none"])
+def test_a_trial_cannot_write_to_storage_in_the_network(settings: dict, is_writable: bool, network_mode: str) -> None:
+    replica = wanted(volumes=(replace(DATA, **settings),), network_mode=network_mode)
+    [mount] = confine_replica(replica).spec.volumes
+    assert mount.read_only != is_writable
