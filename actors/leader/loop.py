@@ -101,6 +101,8 @@ class ControlLoop:
         state, now_ms = self._leader.state, self.term.clock_ms()
         if now_ms > state.clock_ms() and (due or state.waits_for_time(now_ms)):
             due.insert(0, commands.PassTime(term=self.term.number, clock_ms=now_ms))
+        if extension := state.volumes.plan_extension(now_ms):
+            due.insert(0, extension)  # It has to precede the time at which the records would expire.
         if due and len(state.unreported) >= MAX_UNREPORTED and self._logged_index > state.unreported.floor:
             # Added only to other proposals, so that an idle cluster causes no log entries.
             due.append(commands.Told(index=self._logged_index))

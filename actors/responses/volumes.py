@@ -118,7 +118,7 @@ class VolumeSummary(TypedDict):
     removed_service: NotRequired[str]
     """Only for the anonymous volumes of a removed replica: its service."""
     kept_for_s: NotRequired[int]
-    """The time until these anonymous volumes are deleted, unless the replica returns."""
+    """The time until these anonymous volumes are deleted, unless the replica returns. A removed database's stay."""
 
 
 class VolumeChoice(TypedDict):

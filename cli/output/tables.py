@@ -113,6 +113,8 @@ def _data(copy: Answer) -> str:
     data = "standby" if copy.get("is_standby") else _DATA.get(copy["data"], copy["data"])
     if copy.get("kept_for_s") is not None:
         data = f"removed, kept for {span(copy['kept_for_s'])}"
+    elif copy.get("removed_service"):
+        data = "removed, kept until deleted"
     if copy.get("is_missing"):
         data = "missing"
     return f"{data}{'' if copy['is_reachable'] else ', unreachable'}"
@@ -159,8 +161,9 @@ def copies_of(volumes: list[Answer]) -> list[Answer]:
     for volume in volumes:
         for copy in volume["copies"]:
             services = volume["services"] if copy["data"] == "current" or copy.get("is_standby") else []
-            users = copy.get("users") or ([] if "kept_for_s" in volume else services)
-            rows.append(copy | {"name": volume["name"], "users": users, "kept_for_s": volume.get("kept_for_s")})
+            users = copy.get("users") or ([] if "removed_service" in volume else services)
+            removal = {key: volume.get(key) for key in ("removed_service", "kept_for_s")}
+            rows.append(copy | removal | {"name": volume["name"], "users": users})
         listed = {node for copy in volume["copies"] for node in copy["nodes"]}
         rows += [_row_of_pool(volume, copy) for copy in pool_copies(volume) if copy["node"] not in listed]
     return rows

@@ -52,6 +52,7 @@ OFFICE = {"name": "shop.test", "allow": ["10.0.0.0/8"]}
         (db("data:/data"), db("data:/data", name="pg"), "service-removed", "shop_db is removed"),
         (db("/data"), db("/data", name="pg"), "service-removed data-left starts-empty", "shop_pg starts empty"),
         (db("/data", image=WIKI), db(name="mail", image=MAILER), "service-removed data-left", "after seven days"),
+        (db("/data", image="redis"), web(), "service-removed data-left", "(/data) is left behind"),
         (db("/data", image=WIKI), db(name="pg", image=WIKI), "service-removed data-left starts-empty", "shop_pg"),
         (db("data:/data"), db("other:/data"), "data-left starts-empty", "shop_other replaces the volume shop_data"),
         (db("data:/data"), db("data:/date"), "starts-empty", "shop_db starts empty at /data"),
@@ -299,3 +300,14 @@ def test_a_stack_only_starts_beside_the_anonymous_volumes_of_compose_if_the_user
 
     assert (result.exit_code == 0, bool(served.client.services())) == (is_deployed, is_deployed), result.output
     assert is_deployed or "raftyard up -p shop" in result.output
+
+
+def test_down_says_which_anonymous_volumes_are_kept(served):
+    deploy(served, db("/data", image="redis") | db("/data", name="cache"))
+    served.sleep(3)
+
+    output = served.run("down", "-p", "shop").output
+
+    assert "kept until you delete them: shop_db.1:anonymous" in output
+    assert "the anonymous volumes of shop_cache will be deleted in 7 days" in output
+    assert "removed, kept until deleted" in served.run("volume", "list").output

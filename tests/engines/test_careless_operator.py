@@ -60,7 +60,7 @@ class Operator:
     def deploy_the_wrong_file(self) -> None:
         self.deploy({"blog": BLOG})
         until(lambda: not self.containers("db") and not self.containers(self.redis))
-        assert "removed, kept for 7 days" in self.run("volume", "list")
+        assert "removed, kept until deleted" in self.run("volume", "list")
         self.undo()
 
     def remove_the_stack_and_run_redis_by_hand(self) -> None:

@@ -36,7 +36,9 @@ def _summarize_volumes(source: Source, names: list[str]) -> list[responses.Volum
         if state.volumes.has_vanished(view["name"], source.cluster):
             _mark_copies_missing(view)
         if (kept_ms := state.volumes.kept_for_ms(view["name"], source.now_ms)) is not None:
-            view["kept_for_s"], view["removed_service"] = kept_ms // 1_000, slot_with(view["name"])[0]
+            view["removed_service"] = slot_with(view["name"])[0]
+            if not state.volumes.has_lasting_volumes(view["removed_service"]):
+                view["kept_for_s"] = kept_ms // 1_000
     if loop is not None:
         add_backup_summaries(state, views, loop.term.wall_ms(), loop.controllers.backups.stuck_jobs())
     for database in database_conditions(state, loop).values():

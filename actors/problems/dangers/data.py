@@ -5,6 +5,7 @@ from collections.abc import Iterator, Mapping
 from ...responses import Danger
 from ...state.specs.containers import Mount
 from ...state.specs.databases.backups import has_append_only_file
+from ...state.specs.databases.files import is_database_server
 from ...state.specs.service_data import describe_data
 from ...state.specs.ties import tie_of
 from ...state.specs.volumes import (
@@ -95,8 +96,11 @@ class DataComparison:
             return
         paths = [place.target for place in unnamed if place.target]
         where = f" ({some(paths, 'path')})" if len(paths) == len(unnamed) else ""
-        sentence = f"The data in the anonymous volumes of {old.name}{where} is deleted after seven days."
-        yield old.danger("data-left", sentence) | {"is_deleted": True}
+        data = f"The data in the anonymous volumes of {old.name}{where}"
+        if is_database_server(old.spec):
+            yield old.danger("data-left", f"{data} is left behind.")
+        else:
+            yield old.danger("data-left", f"{data} is deleted after seven days.") | {"is_deleted": True}
         if successor and not self._sides.has_data(anonymous(successor)):
             yield old.danger("starts-empty", f"{successor} starts empty, without the anonymous volumes of {old.name}.")
 

@@ -3,7 +3,7 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ..copies.survey import Survey, survey_pool
-from ..services.removals import KEPT_MS
+from ..services.removals import KEPT_MS, has_lasting_volumes, plan_extension
 from ..specs.backups import RedisServer
 from ..specs.databases.backups import find_redis_to_save
 from ..specs.directories import is_directory, normalized
@@ -14,6 +14,7 @@ from ..tables.cluster_tables import ClusterTables
 from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
 from ..tables.volume_places import list_slots_with_data, tasks_with
+from ..values.commands import ExtendRemovals
 from ..values.copies import Pool
 from ..values.volume_backups import AnonymousPath, ReplicaMount, SshKey
 from ..volumes.anonymous_data import list_anonymous_paths
@@ -122,6 +123,12 @@ class VolumeQueries:
         if service is not None and (service.spec.is_global or not place.is_spare):
             return None
         return KEPT_MS if removed.until_ms is None else max(0, removed.until_ms - now_ms)
+
+    def has_lasting_volumes(self, removed_service: str) -> bool:
+        return has_lasting_volumes(self._tables, removed_service)
+
+    def plan_extension(self, now_ms: int) -> ExtendRemovals | None:
+        return plan_extension(self._tables, now_ms)
 
     def has_vanished(self, volume: str, cluster: str) -> bool:
         """Check whether a volume had data, and no longer exists. Only cluster 0 learns all names from engines."""

@@ -126,7 +126,8 @@ export class Volumes {
       trouble = troubleOf(volume),
       hosts = this.#hostsOf(volume);
     const users = services.slice(0, USERS).map((service, i) => [i > 0 && ', ', serviceLink(this.#app, service)]);
-    const kept = volume.removed_service && `left by ${volume.removed_service}, deleted in ${age(volume.kept_for_s)}`;
+    const expiry = volume.kept_for_s == null ? '' : `, deleted in ${age(volume.kept_for_s)}`;
+    const kept = volume.removed_service && `left by ${volume.removed_service}${expiry}`;
     return row(
       name,
       trouble?.level ?? (hasNoBackup(volume) ? 'warn' : 'well'),

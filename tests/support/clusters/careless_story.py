@@ -172,7 +172,7 @@ class CarelessStory(FailingHosts):
 
     def free_volumes(self) -> None:
         for volume in (self.request(r.DescribeVolumes()) or {}).get("results", ()):
-            if "kept_for_s" in volume and volume["copies"]:
+            if "removed_service" in volume and volume["copies"]:
                 self.data.give_up(volume["name"].partition(".")[0])
                 node = volume["copies"][0]["nodes"][0]
                 self.request(r.RemoveVolume(volume=volume["name"], node=node, accept_loss=True))

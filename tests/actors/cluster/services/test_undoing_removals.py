@@ -61,6 +61,23 @@ def test_the_right_file_brings_back_what_the_wrong_one_removed(yard, mode):
     assert writers_so_far(yard) == [2]
 
 
+@pytest.mark.parametrize("is_deleted", [False, True])
+def test_the_anonymous_volume_of_a_database_stays_until_the_user_deletes_it(yard, is_deleted):
+    postgres = DB | {"image": "postgres:17", "volumes": ["/var/lib/postgresql/data"]}
+    deploy(yard, db=postgres, cache=DB)
+    deploy(yard, blog=WEB)
+    yard.run(65)
+    [volume] = yard.ask(r.DescribeVolumes())["results"]
+    assert (volume["removed_service"], "kept_for_s" in volume, writers_so_far(yard)) == ("shop_db", False, [1])
+    if is_deleted:
+        yard.ask(r.RemoveVolume(volume=volume["name"], node=volume["copies"][0]["nodes"][0], accept_loss=True))
+        yard.run(35)
+        assert (writers_so_far(yard), yard.state().volumes.data_number("shop_db")) == ([], None)
+    else:
+        deploy(yard, db=postgres)
+        assert writers_so_far(yard) == [2]
+
+
 def test_a_rollback_undoes_the_last_deployment_that_changed_anything_and_then_itself(yard):
     deploy(yard, db=DB, web=WEB)
     with pytest.raises(Conflict, match="no previous deployment"):
