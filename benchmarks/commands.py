@@ -14,6 +14,7 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 import docker
+from docker.errors import APIError
 
 from raftyard.actors.projects.loader import reference_loader
 
@@ -33,6 +34,7 @@ STEPS = {
     "restart": "restart",
     "down": "down",
 }
+_MISCOUNTED = "has active endpoints"
 _READING = ("unchanged_up", "ps", "logs", "exec")
 _REST_S, _MONITORED_S = 1.0, 7.0
 """The pause after a change, and after a restart, which Raftyard goes on watching."""
@@ -65,14 +67,18 @@ def run(options: Options) -> dict[str, Any]:
     with Server("container", nodes=1) as server, closing(engine):  # An installed server has one node.
         for size in sizes:
             timings: dict[str, dict[str, list[Timing]]] = defaultdict(lambda: defaultdict(list))
-            for _ in range(runs):
+            left_networks = dict.fromkeys(tools, 0)
+            for run_number in range(runs):
                 for tool, program in tools.items():
-                    project = _Project(engine, program, f"{tool}{size}", size, server.client_environment())
+                    name = f"{tool}{size}-{run_number}"
+                    project = _Project(engine, program, name, size, server.client_environment())
                     measured = project.play([step for step in STEPS if step in steps])
+                    left_networks[tool] += project.has_miscounted_network()
                     talk(f"{project.name}: " + ", ".join(f"{step} {measured[step].seconds:.2f}" for step in measured))
                     for step, timing in measured.items():
                         timings[step][tool].append(timing)
             report[f"services_{size}"] = {step: _compare(**sides) for step, sides in timings.items()}
+            report[f"miscounted_networks_{size}"] = left_networks
     return report
 
 
@@ -98,7 +104,7 @@ class _Project:
         self._label = {"label": f"com.docker.compose.project={name}"}
 
     def play(self, steps: list[str]) -> dict[str, Timing]:
-        """Run the commands. Raises RuntimeError if one fails, or if anything is left after `down`."""
+        """Run the commands. Raises RuntimeError if one fails, or if a container is left after `down`."""
         timings = {}
         with TemporaryDirectory() as folder:
             Path(folder, "compose.yaml").write_text(_write_document(self._size), encoding="utf-8")
@@ -106,10 +112,22 @@ class _Project:
                 timings[step] = self._time_step(step, folder)
                 if step not in (*_READING, "down"):
                     time.sleep(_MONITORED_S if step == "restart" and "raftyard" in self.name else _REST_S)
-        if left := self._engine.containers(all=True, filters=self._label) + self._engine.networks(filters=self._label):
-            raise RuntimeError(f"`down` has left {[row.get('Names') or row['Name'] for row in left]}")
+        if left := self._engine.containers(all=True, filters=self._label):
+            raise RuntimeError(f"`down` has left {[row['Names'] for row in left]}")
         time.sleep(_REST_S)
         return timings
+
+    def has_miscounted_network(self) -> bool:
+        """Check whether Docker refuses to remove the network after `down`, which happens to both tools. Raises
+        RuntimeError if the network was left for another reason."""
+        for network in self._engine.networks(filters=self._label):
+            try:
+                self._engine.remove_network(network["Id"])
+            except APIError as refusal:
+                if not self._engine.inspect_network(network["Id"])["Containers"] and _MISCOUNTED in str(refusal):
+                    return True
+            raise RuntimeError(f"`down` has left {network['Name']}")
+        return False
 
     def _time_step(self, step: str, folder: str) -> Timing:
         variables = {"VERSION": "1" if step in ("first_up", "unchanged_up") else "2"}
@@ -117,7 +135,7 @@ class _Project:
         began_s, began_cpu_s = time.time(), cpu_s()
         ran = subprocess.run(words, cwd=folder, env=self._environment | variables, input=b"", capture_output=True)
         returned_s, used_s = time.time(), cpu_s() - began_cpu_s
-        if ran.returncode:
+        if ran.returncode and not (step == "down" and _MISCOUNTED in ran.stderr.decode()):
             raise RuntimeError(f"{' '.join(words)} has failed: {(ran.stdout + ran.stderr).decode()}")
         done_s = returned_s
         if step in ("start", "restart"):

@@ -8,23 +8,27 @@ from raftyard.api.calling.polling import poll, wait_until
 from raftyard.projects.local_engine import LocalEngine
 
 from ..errors import Failed
+from ..wrapping import echo_wrapped
 
 USUAL_WAIT_S, MAX_WAIT_S = 1.0, 15.0
 
 
 def wait_for_networks(engine: LocalEngine, stack: str) -> None:
-    """Wait until the server has removed the unused networks of a stack. Raises Failed if some of them stay."""
+    """Wait until the server has removed the unused networks of a stack. Raises Failed if it does not. A network that
+    Docker has miscounted only gets a warning, or else every `down` would fail until Docker restarts."""
     if wait_until(lambda: not _list_unused_networks(engine, stack), USUAL_WAIT_S):
         return
     for networks in poll(lambda: _list_unused_networks(engine, stack), MAX_WAIT_S):
         if not networks:
             return
         if all(_is_miscounted(engine, network) for network in networks):
-            raise Failed(
-                f"Docker refuses to remove these networks, although they are empty: {', '.join(networks)}\n"
+            echo_wrapped(
+                f"raftyard: warning: Docker refuses to remove these empty networks: {', '.join(networks)}\n"
                 "  it has miscounted their containers. The next `raftyard up` can use them, and a restart of Docker "
-                "lets the server remove them"
+                "lets the server remove them",
+                err=True,
             )
+            return
     raise Failed(
         f"the container engine has not removed these networks: {', '.join(networks)}\n"
         "  the server keeps trying, and its log says why"

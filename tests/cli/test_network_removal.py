@@ -57,8 +57,8 @@ def test_a_network_that_stays_is_named(monkeypatch):
     assert engine.now_s >= MAX_WAIT_S
 
 
-def test_a_network_that_docker_has_miscounted_is_reported_without_a_long_wait(monkeypatch):
+def test_a_network_that_docker_has_miscounted_is_reported_without_a_long_wait(monkeypatch, capsys):
     engine = Engine({})
-    with pytest.raises(Failed, match="although they are empty: shop_default"):
-        wait(monkeypatch, engine)
+    wait(monkeypatch, engine)
+    assert "refuses to remove these empty networks: shop_default" in capsys.readouterr().err
     assert engine.now_s < 2
