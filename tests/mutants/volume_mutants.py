@@ -151,7 +151,7 @@ VOLUMES: dict[str, Mutant] = {
         backups.test_replicas_wait_for_the_end_of_a_restore,
     ),
     "overwrites a copy that replicas already use": (
-        "receive", "if is_used:", "if False:",
+        "receive", "if problem:", "if False:",
         between_engines(copied.test_a_copy_that_replicas_use_is_never_overwritten),
     ),
     "overwrites another volume of this name": (

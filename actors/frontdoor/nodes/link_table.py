@@ -18,7 +18,6 @@ from ...requests import (
     SetConnections,
     SetLinkPolicyRequest,
 )
-from ...responses import Connections
 from ...system import Promise, Terminated
 from ..base.addresses import resolve
 from ..base.part import Part, PartContext, all_of, handles
@@ -106,14 +105,14 @@ class LinkTable(Part):
     # -- changing --------------------------------------------------------------------------------------------
 
     @handles(SetConnections)
-    def change(self, request: SetConnections) -> Promise[Connections]:
+    def change(self, request: SetConnections) -> Promise[Matrix | dict[str, int]]:
         """Cut and restore links, all or none: all names are validated before the first change."""
         self._directory.hosts.check_controls(self._door.id)
         row_of = None if request.row_of is None else resolve(self._directory, request.row_of)
         changes = self._read(request.matrix)
         told = all_of([self._tell(pair, "restore" if up else "cut") for pair, up in changes.items()])
 
-        def describe_connections(_: object) -> Connections:
+        def describe_connections(_: object) -> Matrix | dict[str, int]:
             return self.matrix() if row_of is None else self._row(row_of)
 
         return told.then(describe_connections)

@@ -151,7 +151,8 @@ class NetworkingReader:
             return False
         if (last := self._last_spec(name)) and last.domains:
             return False
-        return not any(self._has_route(domain["name"], domain.get("path", "")) for domain in map(spelled_out, domains))
+        routes: list[Any] = [spelled_out(domain) for domain in domains]
+        return not any(self._has_route(route["name"], route.get("path", "")) for route in routes)
 
     def _is_served(self, name: str, domain: Any) -> bool:
         """Check whether the stack got this domain and path from labels before its networking was recorded, and still
