@@ -8,6 +8,7 @@ from urllib.request import urlopen
 import pytest
 from twin_project import PATIENCE_S, TwinProject, TwinServer, server as server
 from waiting import until
+from yard_process import ROOT
 
 pytestmark = [pytest.mark.engines, pytest.mark.compose, pytest.mark.timeout(300)]
 
@@ -128,6 +129,20 @@ def test_start_and_run_wait_for_jobs_and_start_includes_crashed_replicas(shop: T
     shop.write("", "work/broken")
     assert "shop_web stays stopped" in shop.run("raftyard start", code=1)
     assert not is_running()
+
+
+@pytest.mark.release("twin")
+def test_a_stack_returns_beside_another_one_after_docker_has_restarted(shop: TwinProject, tmp_path: Path) -> None:
+    blog = TwinProject("raftyard", tmp_path / "blog", shop.environment)
+    for project in (blog, shop):
+        project.write(OFFICE.replace("[./work:/work]", "[]"))
+        project.up()
+    shop.run(f"{ROOT}/.ci/engines restart docker TERM")  # The containers keep running.
+    shop.run("raftyard down")
+    assert "connector does not start" not in shop.run("raftyard up")
+    for project in (shop, blog):
+        assert project.run("raftyard run -T client wget -qO- api") == "service"
+    blog.run("raftyard down")
 
 
 @pytest.mark.release("twin")

@@ -244,6 +244,9 @@ class ConnectorContainer:
             if "conflicts with existing route" in str(failure):
                 # It has been there before, and is told only now that it has left.
                 raise EngineConflict(f"the connector is still about to leave {name}") from failure
+            if "error renaming interface" in str(failure):
+                # After a restart with `live-restore`, Docker 20.10 can name the new interface like an existing one.
+                self.give_up()
             if "already" not in str(failure):
                 raise
         self.ports.add(name)
