@@ -4,7 +4,10 @@ import io
 import os
 import posixpath
 import re
+import shutil
+import sys
 import tarfile
+from contextlib import closing
 from pathlib import Path
 from typing import NamedTuple
 
@@ -43,6 +46,7 @@ def cp(client: Client, source: str, target: str) -> None:
 
     Write paths in a replica as REPLICA:PATH. REPLICA is a replica, such as web.2, or a service, such as web, to use
     any running replica. If TARGET is a directory, SOURCE is copied into it. SOURCE/. means a directory's contents.
+    A local path of - stands for a tar archive on standard input or output.
 
     tar must be installed in the replica.
 
@@ -53,7 +57,11 @@ def cp(client: Client, source: str, target: str) -> None:
     here, there = _place(source), _place(target)
     if (here.replica is None) == (there.replica is None):
         raise click.UsageError("one of the two paths must be in a replica, such as web.1:/etc, and the other one here")
-    if here.replica is None:
+    if source == "-":
+        _send_archive(client, there)
+    elif target == "-":
+        _print_archive(client, here)
+    elif here.replica is None:
         _send(client, source, there)
     else:
         _fetch(client, here, Path(target))
@@ -85,6 +93,20 @@ def _send(client: Client, source: str, target: _Place) -> None:
         raise Failed(f"{source} cannot be copied: {error}") from None
 
 
+def _send_archive(client: Client, target: _Place) -> None:
+    assert target.replica is not None
+    task = running_replica(client, target.replica)["id"]
+    try:
+        with (
+            tarfile.open(fileobj=sys.stdin.buffer, mode="r|*") as given,
+            sending_archive(client, task, target.path) as archive,
+        ):
+            for member in given:
+                archive.addfile(member, given.extractfile(member) if member.isfile() else None)
+    except (tarfile.TarError, OSError) as error:
+        raise Failed(f"the tar archive on standard input cannot be copied: {error}") from None
+
+
 def _of_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
     """Make root the owner of an archive entry, because this machine's users mean nothing in the replica."""
     member.uid = member.gid = 0
@@ -92,19 +114,37 @@ def _of_root(member: tarfile.TarInfo) -> tarfile.TarInfo:
     return member
 
 
-def _fetch(client: Client, source: _Place, target: Path) -> None:
+def _split_source(path: str) -> tuple[str, str]:
+    """Return the directory in which tar runs, and the name that it packs."""
+    folder, name = posixpath.split(posixpath.normpath(path))
+    if _is_content(path) or name in ("", ".."):
+        return path, "."
+    return folder or ".", name
+
+
+def _start_tar(client: Client, source: _Place) -> Channel:
     assert source.replica is not None
-    folder, name = posixpath.split(posixpath.normpath(source.path))
-    if _is_content(source.path) or name in ("", ".."):
-        folder, name = source.path, "."
+    folder, name = _split_source(source.path)
+    task = running_replica(client, source.replica)["id"]
+    return Channel(client, task, command=("tar", "-c", "-f", "-", "-C", folder, f"./{name}"), env=TAR_ENV)
+
+
+def _print_archive(client: Client, source: _Place) -> None:
+    with closing(_start_tar(client, source)) as channel:
+        reader = Receiver(channel)
+        shutil.copyfileobj(reader, sys.stdout.buffer)
+        reader.finish()
+
+
+def _fetch(client: Client, source: _Place, target: Path) -> None:
+    _, name = _split_source(source.path)
     into = target if target.is_dir() else target.parent
     renamed = target.name
     if target.is_dir():
         renamed = "" if name == "." else name
     if not into.is_dir():
         raise Invalid(f"there is no directory {into}")
-    task = running_replica(client, source.replica)["id"]
-    channel = Channel(client, task, command=("tar", "-c", "-f", "-", "-C", folder or ".", f"./{name}"), env=TAR_ENV)
+    channel = _start_tar(client, source)
     try:
         reader = Receiver(channel)
         try:

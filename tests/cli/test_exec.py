@@ -178,6 +178,19 @@ def test_files_are_copied_to_and_from_a_replica(server: dict[str, str], tmp_path
     assert code == 1 and b"nothing" in said
 
 
+def test_a_dash_stands_for_a_tar_archive(server: dict[str, str], tmp_path: Path) -> None:
+    for name in ("site", "other"):
+        (tmp_path / name).mkdir()
+    (tmp_path / "site/page").write_bytes(bytes(range(256)) * 10_000)
+    (tmp_path / "site/link").symlink_to("page")
+    code, archive, _ = run(server, f"web:{tmp_path}/site", "-", command="cp")
+    assert code == 0
+    assert run(server, "-", f"web:{tmp_path}/other", data=archive, command="cp") == (0, b"", b"")
+    assert (tmp_path / "other/site/link").read_bytes() == (tmp_path / "site/page").read_bytes()
+    code, _, said = run(server, "-", f"web:{tmp_path}/other", data=b"no archive", command="cp")
+    assert code == 1 and b"the tar archive on standard input cannot be copied" in said
+
+
 def test_a_copied_content_leaves_the_directory_as_it_is(server: dict[str, str], tmp_path: Path) -> None:
     here, there = tmp_path / "here", tmp_path / "there"
     here.mkdir(mode=0o755)
