@@ -10,7 +10,7 @@ from raftyard.projects.local_engine import LocalEngine
 from ..errors import Failed
 from ..wrapping import echo_wrapped
 
-USUAL_WAIT_S, MAX_WAIT_S = 1.0, 15.0
+USUAL_WAIT_S, MAX_WAIT_S = 1.0, 60.0
 
 
 def wait_for_networks(engine: LocalEngine, stack: str) -> None:

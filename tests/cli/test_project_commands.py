@@ -148,7 +148,7 @@ def test_a_restart_includes_the_services_that_ask_for_it(client: Client) -> None
 def test_down_spares_the_command_of_a_disabled_profile(client: Client) -> None:
     document = {"services": {"tool": {"image": "busybox"}}}
     name = client.ask("POST", "stacks/shop/services/shop_tool/temporary", document)["name"]
-    run("down")
+    assert name in run("down")
     assert replicas(client) == {name: 1}
 
 
