@@ -27,6 +27,8 @@ class ServiceRollout(TypedDict):
     `removed`, `displaced`, `first-start-failed`, `unreachable` or `stuck`. New versions can add more."""
     problem: NotRequired[ProblemView]
     """The failure in words."""
+    previous_missing: NotRequired[int]
+    """Only if the backup before its release has failed: the replicas of its previous version that do not run yet."""
     is_rolling_back: NotRequired[bool]
     canary_s: NotRequired[float]
     """As in the service's update."""

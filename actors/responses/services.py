@@ -150,6 +150,10 @@ class ServiceSummary(TypedDict):
     """Whether the service is no longer in the file of its stack, and will be removed once a release has worked."""
     is_stopped: NotRequired[bool]
     """Only while it is stopped. `replicas` is then 0, and its spec is unchanged."""
+    has_never_completed: NotRequired[bool]
+    """Only for a stopped or failed job whose current version has never completed."""
+    admitted_version: NotRequired[int]
+    """Only while its new version may not run yet: the earlier version that one-off commands get."""
     is_suspended: NotRequired[bool]
     """Only for a cron service that is scaled to 0, and therefore starts no runs."""
     has_canary: NotRequired[bool]

@@ -9,8 +9,10 @@ lazy from raftyard.actors.responses import ProblemView, RolloutView, ServiceSumm
 def describe_success(before: StackDetail | None, after: StackDetail, rollout: RolloutView) -> Iterator[str]:
     """Yield a headline, and one line for each service that has changed."""
     stack, release = after["name"], rollout.get("release")
-    yield f"stack {stack} deployed" + (f", release {release['number']}" if release else "")
     former = {service["name"]: service for service in before["services"]} if before else {}
+    is_retry = any("admitted_version" in service for service in former.values())
+    number = release["number"] if release else is_retry and after.get("release")
+    yield f"stack {stack} deployed" + (f", release {number}" if number else "")
     current = {service["name"]: service for service in after["services"]}
     verdicts = {verdict["name"]: verdict for verdict in rollout["services"]}
     changes = {name: "removed" for name in former if name not in current} | rollout.get("leaving", {})
@@ -30,6 +32,8 @@ def _describe_change(before: ServiceSummary | None, after: ServiceSummary, field
         return "created"
     if fields and not _is_only_scaled(before, after):
         return f"updated: {fields}{_describe_kept_replicas(before, after)}"
+    if "admitted_version" in before and "admitted_version" not in after:
+        return "updated"
     if before["replicas"] != after["replicas"] and not before.get("is_stopped"):
         return f"scaled to {after['replicas']}"
     if before["version"] != after["version"]:

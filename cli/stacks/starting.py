@@ -6,6 +6,7 @@ from typing import Any
 
 import click
 
+from raftyard.actors.rollouts.progress import JOBS
 from raftyard.actors.rollouts.waiting import versions_in
 from raftyard.api.calling.rollouts import read_rollout
 from raftyard.api.client import Client
@@ -29,6 +30,17 @@ def needs_start(service: ServiceSummary, *, is_named: bool = False) -> bool:
     exited with code 0 may be a migration, so it must be named."""
     has_exited = service["mode"] in SERVERS and (service["given_up"] or (is_named and service["completed"]))
     return bool(service.get("is_stopped") or service.get("stopped_replicas") or has_exited)
+
+
+def needs_rerun(service: ServiceSummary, awaited: Collection[str]) -> bool:
+    """Check whether a service is one of the awaited jobs, and has failed although its version has worked before."""
+    is_job = service["mode"] in JOBS
+    return is_job and service["name"] in awaited and bool(service["given_up"]) and not _is_known_failure(service)
+
+
+def _is_known_failure(job: ServiceSummary) -> bool:
+    """Check whether a job has failed its release. The previous versions must start although it fails again."""
+    return job.get("has_never_completed", False) or ("update" in job and job["update"]["state"] == "paused")
 
 
 def list_awaited_jobs(specs: Iterable[Mapping[str, Any]]) -> set[str]:
@@ -55,9 +67,12 @@ def start_services(
     failed: set[str] = set()
 
     def begin(name: str) -> None:
-        if not needs_start(known[name], is_named=name in named):
+        is_rerun = bool(timeout_s) and needs_rerun(known[name], awaited)
+        if not (is_rerun or needs_start(known[name], is_named=name in named)):
             return
         if failed.isdisjoint(depends_on[name]):
+            if is_rerun:  # A restart would make a new version, whose failure would count as that of a release.
+                client.ask("POST", f"services/{name}/stop")
             started[name] = client.ask("POST", f"services/{name}/start")
             click.echo(f"{name} starts")
         else:
@@ -65,9 +80,7 @@ def start_services(
             click.echo(f"{name} stays stopped")
 
     def has_ended(name: str) -> bool:
-        # After a failed release, the previous versions must start although its job fails again.
-        is_known_failure = "update" in known[name] and known[name]["update"]["state"] == "paused"
-        if not timeout_s or name not in awaited or name not in started or is_known_failure:
+        if not timeout_s or name not in awaited or name not in started or _is_known_failure(known[name]):
             return True
         state = _read_verdict(client, started[name])["state"]
         if state == "in-progress" and time.monotonic() < deadline_s:
@@ -102,6 +115,13 @@ def wait_until_running(client: Client, started: Sequence[Changed], timeout_s: fl
     return start_in_order(client, started, by_name.__getitem__, timeout_s)
 
 
+def watch_started(client: Client, started: Sequence[Changed], timeout_s: float) -> int:
+    """Wait as `--wait` does, but not for a release that lacks its backup. Returns the exit code."""
+    if any("previous_missing" in _read_verdict(client, service) for service in started):
+        return wait_until_running(client, started, timeout_s)
+    return follow_services(client, started, timeout_s)
+
+
 @interruptible(_NO_LONGER_WAITING)
 def start_in_order(
     client: Client, services: Sequence[Changed], change: Callable[[str], Changed], timeout_s: float
@@ -134,8 +154,12 @@ def start_in_order(
 
 
 def _read_verdict(client: Client, service: Changed) -> ServiceRollout:
+    """Judge the start of a service. While a release lacks its backup, only the previous version has to run."""
     verdicts = read_rollout(client, versions_in([service]), 0.0)["services"]
-    return next(verdict for verdict in verdicts if verdict["name"] == service["name"])
+    verdict = next(verdict for verdict in verdicts if verdict["name"] == service["name"])
+    if "previous_missing" in verdict:
+        verdict["state"] = "in-progress" if verdict["previous_missing"] else "succeeded"
+    return verdict
 
 
 def _report_trouble(client: Client, troubled: Sequence[Changed], timeout_s: float, deadline_s: float) -> int:

@@ -80,7 +80,7 @@ def test_each_attempt_says_why_its_backup_has_failed_and_how_to_do_without(shop,
     for _ in range(2):
         output = " ".join(shop.run(command, 1).split())
         assert "The backup failed: connection refused." in output
-        assert "add --no-backup" in output
+        assert "deploy with --no-backup" in output
     assert "backup failed" not in shop.run(f"{command} --no-backup")
 
 

@@ -112,7 +112,7 @@ def _describe_missing_data(volume: str) -> str:
     ways = "restore it, or start empty with `raftyard volume use`"
     if is_directory(volume):
         ways = f"mount its disk, {ways}"
-    return f"its data is missing; {ways}, and then deploy again. To do without the backup, add --no-backup"
+    return f"its data is missing; {ways}, and then deploy again. To do without the backup, deploy with --no-backup"
 
 
 def _can_start(state: ClusterState, backup: BackedUp, *, is_patient: bool) -> bool:

@@ -26,7 +26,7 @@ _WORDS: dict[HaltKind, tuple[str, str, str]] = {
         "Correct the check, or use the condition service_started.",
         "raftyard service inspect {}",
     ),
-    "no-backup": ("has failed", "Deploy again to retry it, or add --no-backup to do without.", "raftyard volume list"),
+    "no-backup": ("has failed", "Deploy again to retry it, or deploy with --no-backup.", "raftyard volume list"),
 }
 """For each kind: the state of the service, the advice, and the command that helps."""
 

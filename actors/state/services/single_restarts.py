@@ -3,6 +3,7 @@ service whose new version waits."""
 
 from shlex import quote
 
+from ..rules import Rules
 from ..tables import restarts
 from ..tables.cluster_tables import ClusterTables
 from ..tables.pre_start import steps_of
@@ -26,7 +27,8 @@ def runs_older_version(tables: ClusterTables, service: Service) -> bool:
     """Check whether the admitted version runs while a newer one waits. Another update would restart nothing."""
     if service.follows_older_order:
         return runs_older_version_for_job(tables, service)
-    if not service.awaits_admission or service.awaits_backup or service.spec.standbys:
+    lacks_backup = tables.rules >= Rules.HELD_RELEASES_KEEP_THE_OLD_VERSION and tables.releases.lacks_backup(service)
+    if not service.awaits_admission or (service.awaits_backup and not lacks_backup) or service.spec.standbys:
         return False
     if only_restarts(service, service.admitted or 0) and not steps_of(service, tables.services):
         return False

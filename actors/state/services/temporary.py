@@ -9,7 +9,7 @@ from ..specs.containers import Healthcheck
 from ..specs.redaction import with_credentials_of
 from ..specs.service import TEMPLATE, TEMPORARY, RestartPolicy, ServiceSpec, is_temporary
 from ..tables.cluster_tables import ClusterTables
-from ..tables.command_sources import as_deployment, change_source_spec
+from ..tables.command_sources import as_deployment, change_source_spec, find_command_version, spec_with_template
 from ..tables.kept_settings import complete_stack
 from ..tables.services import Service
 from ..values import commands as c
@@ -40,12 +40,17 @@ def create(tables: ClusterTables, change: Change, command: c.CreateTemporaryServ
     if spec != source.spec:
         _check_as_deployment(tables, change, source, spec)
         spec = with_credentials_of(spec, source.spec, tables.rules)
+    version = source.template
+    is_as_deployed = not command.image and command.env is None
+    keeps_admitted = is_as_deployed and tables.rules >= Rules.HELD_RELEASES_KEEP_THE_OLD_VERSION
+    if keeps_admitted and (admitted := find_command_version(source)):
+        version, spec = admitted, spec_with_template(source, admitted)
     spec = _spec_for_command(tables, source.name, spec, has_replicas=bool(source.placed))
     service = tables.add_service(command.name)
     service.stack, service.declared_volumes = source.stack, source.declared_volumes
     service_commands.set_spec(tables, change, service, spec)
     admit(tables, service, service.template)
-    image = dict((source.kept_image, *source.images)).get(source.template)
+    image = dict((source.kept_image, *source.images)).get(version)
     if image and not command.image:
         service.pin(service.template, image)
     return Outcome(services=True, version=service.version)

@@ -1,10 +1,26 @@
-"""What the source of a one-off command would be if it were deployed, so that the checks of deployments apply."""
+"""Chooses the spec of a one-off command, and describes it as a deployment, so that the same checks apply."""
 
 import msgspec
 
-from ..specs.service import ServiceSpec, is_temporary
+from ..specs.service import TEMPLATE, ServiceSpec, is_temporary
 from ..values import commands as c
 from .cluster_tables import ClusterTables
+from .services import Service
+from .versions import older_templates
+
+
+def find_command_version(service: Service) -> int | None:
+    """Return the admitted template while a newer one waits. A job keeps its new version, because users run commands in
+    it to find out why it fails."""
+    if not service.awaits_admission or (service.spec.is_job and not service.spec.is_cron):
+        return None
+    return service.admitted if service.admitted in older_templates(service) else None
+
+
+def spec_with_template(service: Service, version: int) -> ServiceSpec:
+    """Return the spec of a service with the settings of an older template."""
+    template = older_templates(service)[version]
+    return msgspec.structs.replace(service.spec, **{field: getattr(template, field) for field in TEMPLATE})
 
 
 def as_deployment(tables: ClusterTables, command: c.CreateTemporaryService) -> c.PutStack:
