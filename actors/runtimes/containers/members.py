@@ -10,7 +10,7 @@ from ... import standbys
 from ...standbys.driver import DRIVER, VOLUME_VARIABLE, volume_target
 from ...state.specs.containers import Healthcheck, MountedFile
 from ..interface import DesiredReplica
-from .images.names import read_words
+from .client.inspection import read_words
 from .networks.local_replicas import MEMBER
 
 STOP_S = 30.0

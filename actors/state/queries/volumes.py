@@ -3,9 +3,11 @@
 from collections.abc import Collection, Iterator, Mapping, Sequence
 
 from ..copies.survey import Survey, survey_pool
-from ..services.removals import KEPT_MS, has_lasting_volumes, plan_extension
+from ..rules import Rules
+from ..services.removals import KEPT_MS
 from ..specs.backups import RedisServer
 from ..specs.databases.backups import find_redis_to_save
+from ..specs.databases.files import is_database_server
 from ..specs.directories import is_directory, normalized
 from ..specs.preparation import select_required
 from ..specs.service import wanted_runtime
@@ -13,7 +15,7 @@ from ..specs.volumes import SLOT, is_among, is_anonymous, of_slot, slot_with
 from ..tables.cluster_tables import ClusterTables
 from ..tables.tasks import NO_TASKS
 from ..tables.volume_backups import BackupRecord
-from ..tables.volume_places import list_slots_with_data, tasks_with
+from ..tables.volume_places import anonymous_places, list_slots_with_data, tasks_with
 from ..values.commands import ExtendRemovals
 from ..values.copies import Pool
 from ..values.volume_backups import AnonymousPath, ReplicaMount, SshKey
@@ -125,10 +127,25 @@ class VolumeQueries:
         return KEPT_MS if removed.until_ms is None else max(0, removed.until_ms - now_ms)
 
     def has_lasting_volumes(self, removed_service: str) -> bool:
-        return has_lasting_volumes(self._tables, removed_service)
+        """Check whether a removed service is a database whose anonymous volumes stay until a user deletes them."""
+        tables = self._tables
+        if tables.rules < Rules.REMOVALS_CAN_BE_EXTENDED or tables.services.find(removed_service) is not None:
+            return False
+        if not is_database_server(tables.removed[removed_service].definition.spec):
+            return False
+        volumes = anonymous_places(tables, removed_service).values()
+        return any(volume.is_used and tables.nodes.with_engine(*volume.engines) for volume in volumes)
 
     def plan_extension(self, now_ms: int) -> ExtendRemovals | None:
-        return plan_extension(self._tables, now_ms)
+        """Return the command that extends the records with lasting volumes, a while before they would expire."""
+        soon_ms = now_ms + KEPT_MS // 100
+        names = []
+        for name, removed in self._tables.removed.items():
+            if removed.until_ms is None or removed.until_ms > soon_ms:
+                break
+            if self.has_lasting_volumes(name):
+                names.append(name)
+        return ExtendRemovals(services=tuple(names)) if names else None
 
     def has_vanished(self, volume: str, cluster: str) -> bool:
         """Check whether a volume had data, and no longer exists. Only cluster 0 learns all names from engines."""

@@ -2,14 +2,14 @@
 
 Anonymous volumes are named after the number of their service. A service that returns inherits that number, and finds
 them where the log still places them. Engines delete them once the record has expired (`replicas/volumes/unused.py`).
-The leader keeps extending the record of a database, because no log entry may depend on which images we recognise.
+The leader keeps extending the record of a database (`queries/volumes.py`), because no log entry may depend on which
+images we recognize.
 """
 
 from msgspec.structs import replace
 
 from ..domains.kept_guards import spec_before_release
 from ..rules import Rules
-from ..specs.databases.files import is_database_server
 from ..specs.service import ServiceSpec, is_temporary
 from ..specs.volumes import Volume, anonymous_in_slot, has_anonymous_volumes, is_anonymous, slot_with
 from ..tables.cluster_tables import ClusterTables
@@ -117,28 +117,6 @@ def expire_removals(tables: ClusterTables, change: Change) -> list[str]:
                 change.emit("volume-expired", volume=volume, service=name)
         del tables.removed[name]
     return expired
-
-
-def has_lasting_volumes(tables: ClusterTables, name: str) -> bool:
-    """Check whether a removed service is a database whose anonymous volumes stay until a user deletes them."""
-    if tables.rules < Rules.REMOVALS_CAN_BE_EXTENDED or tables.services.find(name) is not None:
-        return False
-    if not is_database_server(tables.removed[name].definition.spec):
-        return False
-    volumes = anonymous_places(tables, name).values()
-    return any(volume.is_used and tables.nodes.with_engine(*volume.engines) for volume in volumes)
-
-
-def plan_extension(tables: ClusterTables, now_ms: int) -> ExtendRemovals | None:
-    """Return the command that extends the records with lasting volumes, a while before they would expire."""
-    soon_ms = now_ms + KEPT_MS // 100
-    names = []
-    for name, removed in tables.removed.items():
-        if removed.until_ms is None or removed.until_ms > soon_ms:
-            break
-        if has_lasting_volumes(tables, name):
-            names.append(name)
-    return ExtendRemovals(services=tuple(names)) if names else None
 
 
 def extend_removals(tables: ClusterTables, change: Change, command: ExtendRemovals) -> Outcome:

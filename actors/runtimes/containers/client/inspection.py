@@ -1,5 +1,6 @@
 """Asks the engine about one container or volume, which may no longer exist."""
 
+from collections.abc import Sequence
 from typing import Any
 
 from ...interface import EngineRefused
@@ -35,3 +36,8 @@ def inspect_volume(api: EngineApi, name: str) -> dict[str, Any] | None:
         if failure.status != 404:
             raise
         return None
+
+
+def read_words(given: str | Sequence[str] | None) -> tuple[str, ...]:
+    """Return the entrypoint or the command of an image as a tuple. Podman reports a single word as a string."""
+    return (given,) if isinstance(given, str) else tuple(given or ())

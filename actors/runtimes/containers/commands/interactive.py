@@ -12,8 +12,8 @@ from ...channels.transfer import CannotRun, SocketStream, standard_output
 from ...interface import EngineRefused
 from ...reasons import signal_number
 from ..client.api import EngineApi, EngineFailure, refusing
+from ..client.inspection import read_words
 from ..client.sdk_internals import close_attachment, take_buffered_bytes, unwrap_socket
-from ..images.names import read_words
 from .exit_codes import read_exit_code
 from .signals import send_to_exec
 

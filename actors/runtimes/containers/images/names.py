@@ -1,6 +1,5 @@
 """Names, digests and contents of images, as engines report them."""
 
-from collections.abc import Sequence
 from hashlib import sha256
 from typing import Any
 
@@ -114,8 +113,3 @@ def is_built_by_compose(image: dict[str, Any]) -> bool:
     """Whether Docker Compose has built it, as it does for `raftyard stack deploy`."""
     labels = (image.get("Config") or {}).get("Labels") or {}
     return any(name.startswith("com.docker.compose.") for name in labels)
-
-
-def read_words(given: str | Sequence[str] | None) -> tuple[str, ...]:
-    """Return the entrypoint or the command of an image as a tuple. Podman reports a single word as a string."""
-    return (given,) if isinstance(given, str) else tuple(given or ())

@@ -21,6 +21,7 @@ from ...interface import (
     WantedImage,
 )
 from ..client.api import EngineApi, EngineFailure, refusing
+from ..client.inspection import read_words
 from ..volumes.anonymous import anonymous_mounts
 from .archives import ImageReader, ImageWriter, saved_image
 from .downloads import Downloads
@@ -37,7 +38,6 @@ from .names import (
     is_for,
     is_named,
     pinned_name,
-    read_words,
     split,
     tags_of,
     with_tag,
