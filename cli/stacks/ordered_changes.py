@@ -2,7 +2,7 @@
 
 import time
 from collections import deque
-from collections.abc import Callable, Collection, Mapping
+from collections.abc import Callable, Collection, Iterable, Mapping
 from functools import partial
 
 from raftyard.api.calling.polling import choose_rest_s, poll
@@ -14,17 +14,21 @@ PAUSE_SHARE = 0.05
 
 
 def change_in_order(
-    waits_for: Mapping[str, Collection[str]], begin: Callable[[str], None], has_ended: Callable[[str], bool]
+    waits_for: Mapping[str, Collection[str]],
+    begin: Callable[[str], None],
+    has_ended: Callable[[str], bool],
+    each: Callable[[Callable[[str], None], list[str]], Iterable[None]] = map,
 ) -> None:
-    """Begin the change of each key of `waits_for`, once the changes of all keys that it waits for have ended. However
-    many are in progress, the server only gets one question at a time."""
+    """Begin the change of each key of `waits_for`, once the changes of all keys that it waits for have ended. `each`
+    calls `begin` for the keys that are ready. However many changes are in progress, the server only gets one question
+    at a time."""
     line = WaitingLine(waits_for)
     in_progress: deque[str] = deque()
     progressed_s = time.monotonic()
     while line:
-        for name in line.take_ready():
-            begin(name)
-            in_progress.append(name)
+        ready = line.take_ready()
+        list(each(begin, ready))
+        in_progress += ready
         name, asked_s = in_progress.popleft(), time.monotonic()
         if next(poll(partial(has_ended, name))):  # This sits out an election.
             line.finish(name)

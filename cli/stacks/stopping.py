@@ -2,6 +2,7 @@
 
 import time
 from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import AbstractContextManager, suppress
 
 import click
@@ -17,6 +18,8 @@ from .selection import find_source
 
 MAX_OVERTIME_S = 60.0
 """How long a replica may take to end beyond its grace period. It first finishes its requests."""
+MAX_AT_ONCE = 16
+"""The server handles simultaneous stops together, with one write to its disk and one list of the engine."""
 
 
 def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quiet: bool = False) -> list[str]:
@@ -43,7 +46,8 @@ def stop_services(client: Client, services: Sequence[ServiceSummary], *, is_quie
         return True
 
     depends_on = {name: service["spec"].get("depends_on", ()) for name, service in by_name.items()}
-    change_in_order(find_dependents(depends_on), begin, has_ended)
+    with ThreadPoolExecutor(MAX_AT_ONCE) as pool:
+        change_in_order(find_dependents(depends_on), begin, has_ended, pool.map)
     return sorted(unconfirmed)
 
 

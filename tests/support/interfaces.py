@@ -58,6 +58,7 @@ def open_cluster() -> Iterator[Yard]:
     with Yard(clock="virtual", shape=SHAPE, port=0) as yard, pytest.MonkeyPatch.context() as patch:
         for module in (http_client, polling, rollout, ordered_changes, starting, stopping):
             patch.setattr(module, "time", Clock(yard))
+        patch.setattr(stopping, "MAX_AT_ONCE", 1)  # Threads would decide the order.
         patch.setattr(http_client, "monotonic", Clock(yard).monotonic)
         patch.setattr(loader, "reference_loader", lambda: None)
         patch.setenv("RAFTYARD_API", yard.url)
