@@ -71,7 +71,7 @@ def start_services(
         if not (is_rerun or needs_start(known[name], is_named=name in named)):
             return
         if failed.isdisjoint(depends_on[name]):
-            if is_rerun:  # A restart would make a new version, whose failure would count as that of a release.
+            if is_rerun:  # A restart would make a new version, whose failure would count as a failed release.
                 client.ask("POST", f"services/{name}/stop")
             started[name] = client.ask("POST", f"services/{name}/start")
             click.echo(f"{name} starts")
