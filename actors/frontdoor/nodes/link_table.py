@@ -3,7 +3,7 @@
 Cut links are stored in the cluster's Home, not in the log: see docs/decisions/links.md.
 """
 
-from typing import Literal
+from typing import Any, Literal
 
 from msgspec.structs import replace
 
@@ -18,6 +18,7 @@ from ...requests import (
     SetConnections,
     SetLinkPolicyRequest,
 )
+from ...responses import Connections
 from ...system import Promise, Terminated
 from ..base.addresses import resolve
 from ..base.part import Part, PartContext, all_of, handles
@@ -105,14 +106,15 @@ class LinkTable(Part):
     # -- changing --------------------------------------------------------------------------------------------
 
     @handles(SetConnections)
-    def change(self, request: SetConnections) -> Promise[Matrix | dict[str, int]]:
+    def change(self, request: SetConnections) -> Promise[Connections]:
         """Cut and restore links, all or none: all names are validated before the first change."""
         self._directory.hosts.check_controls(self._door.id)
         row_of = None if request.row_of is None else resolve(self._directory, request.row_of)
         changes = self._read(request.matrix)
         told = all_of([self._tell(pair, "restore" if up else "cut") for pair, up in changes.items()])
 
-        def describe_connections(_: object) -> Matrix | dict[str, int]:
+        def describe_connections(_: object) -> Any:
+            """The original's route for one node answers with that node's row of the matrix."""
             return self.matrix() if row_of is None else self._row(row_of)
 
         return told.then(describe_connections)
