@@ -106,7 +106,8 @@ stat -c '%n %u %g %a' /etc/motto /colour /run/secrets/colour
 """Prints what Docker does not describe, or describes in several notations."""
 NOT_COMPARED = (
     r"\.Mounts\[/cache\]\.(Name|Source)$",  # Anonymous volumes have random names.
-    r"(default|back|shop_front)\.(IPAM\.Config|Gateway$)",  # Docker selects the subnets of these networks.
+    # Docker selects the subnets of these networks, from pools of two sizes.
+    r"(default|back|shop_front)\.(IPAM\.Config|Gateway$|IPPrefixLen$)",
     r"Mounts\[/scratch\]|Tmpfs\./scratch",  # Docker has two notations for a tmpfs.
     r"^shop[-_][a-z]+\.Labels\.com\.docker\.compose\.",  # Compose marks the volumes and networks that it creates.
 )
