@@ -395,7 +395,8 @@ def is_plain(spec: ServiceSpec) -> bool:
 
 
 def _fill_tiers(best_first: list[Mask], count: int, most: Ints, held: Ints, within: Within) -> Ints:
-    """int64[nodes]: the number of replicas for each node. A tier only gets those that the better ones cannot take."""
+    """int64[nodes]: the number of replicas for each node. A tier only gets the replicas that do not fit into better
+    tiers."""
     placed = np.zeros(most.size, dtype=np.int64)
     for among in best_first:
         left = count - int(placed.sum())
