@@ -1,6 +1,7 @@
 """The Engine actor on a simulated engine: the states of its replicas, and what happens when the engine fails."""
 
 from collections.abc import Iterator
+from random import Random
 
 import msgspec
 import pytest
@@ -17,11 +18,12 @@ from raftyard.actors.runtimes.interface import (
     ObservedReplica,
     PullProgress,
 )
-from raftyard.actors.runtimes.simulated.runtime import EngineFaults
+from raftyard.actors.runtimes.simulated.runtime import EngineFaults, SimulatedEngine
 from raftyard.actors.state.specs.containers import Healthcheck
 from raftyard.actors.state.specs.service import Simulated
 from raftyard.actors.state.values.like_compose import LikeCompose
 from raftyard.actors.system import Virtual
+from raftyard.actors.units import NS_PER_S
 
 
 @pytest.fixture
@@ -185,6 +187,35 @@ def test_a_replica_that_ignores_the_signal_is_killed_after_its_grace_period() ->
         system.run(4.5)
         assert bench.there() == {1: "running"}
         bench.until({}, within_s=1.5)
+
+
+class SignalRecorder(SimulatedEngine):
+    """Records when each replica is asked to stop, and when it is killed."""
+
+    def __init__(self, faults: EngineFaults) -> None:
+        super().__init__(Random(1), faults)
+        self.sent_s: dict[str, dict[str, float]] = {"stop": {}, "kill": {}}
+
+    def begin(self, step, now_ns):
+        if step.kind in self.sent_s:
+            self.sent_s[step.kind][step.id] = now_ns / NS_PER_S
+        return super().begin(step, now_ns)
+
+
+def test_a_grace_period_does_not_pass_while_the_stop_signal_waits_for_other_calls() -> None:
+    engine = SignalRecorder(EngineFaults(call_ms=1000, ignored_signals=1.0))
+    old, new = range(1, 41), range(41, 101)
+    with Virtual(seed=1, raise_crashes=True) as system:
+        bench = Bench(system, engine)
+        bench.want(*old, stop_grace_period_s=5)
+        bench.until(dict.fromkeys(old, "RUNNING"), within_s=60)
+        bench.want(*old, *new)
+        system.run(5)
+        bench.want(*new)
+        bench.until(dict.fromkeys(new, "RUNNING"), within_s=120)
+    graces_s = [engine.sent_s["kill"][id] - stop_s for id, stop_s in engine.sent_s["stop"].items()]
+    assert len(graces_s) == len(old)
+    assert min(graces_s) >= 5
 
 
 def test_a_replica_runs_once_its_check_passes(bench: Bench) -> None:
