@@ -6,10 +6,18 @@ its service. Its container therefore starts with a random name, and a helper con
 
 from ..interface import EngineRefused
 from .client.api import EngineApi, refusing
-from .helper_containers import HelperContainers, machine_program
+from .helper_containers import HelperContainers, machine_program, machine_python
 
 _HELPER_LABEL = "raftyard.hostname-setter"
-_SET_HOSTNAME = 'echo "$1" >/run/hostname && nsenter --target "$0" --uts hostname "$1"'
+_SET_HOSTNAME = """
+import os, socket, sys
+pid, hostname = sys.argv[1:]
+with open("/run/hostname", "w") as file:
+    print(hostname, file=file)
+os.setns(os.open(f"/proc/{pid}/ns/uts", os.O_RDONLY), os.CLONE_NEWUTS)
+socket.sethostname(hostname)
+"""
+"""This is Python because a machine may lack the programs `nsenter` and `hostname`."""
 
 
 class PrivateHostnames:
@@ -26,7 +34,7 @@ class PrivateHostnames:
             if not details["State"]["Running"]:
                 return
             body = machine_program(
-                ["sh", "-c", _SET_HOSTNAME, str(details["State"]["Pid"]), hostname],
+                [machine_python(), "-S", "-c", _SET_HOSTNAME, str(details["State"]["Pid"]), hostname],
                 binds=[f"{details['HostnamePath']}:/run/hostname"],
                 capabilities=("SYS_ADMIN", "SYS_PTRACE"),
                 network="none",
