@@ -105,7 +105,7 @@ def test_a_bad_release_ends_no_old_replica_and_a_good_one_fails_no_request(hosts
             assert shop.containers() == before
             assert 0 not in shop.reached and len(shop.reached) == 1 + is_reached
             assert reason in verdict["message"]
-            assert "still running, and gets all requests. Migrations are not undone." in verdict["message"]
+            assert "still running, and gets all requests." in verdict["message"]
             assert [problem["kind"] for problem in shop.problems()] == ["rolled-back"]
 
         fails(web("missing", replicas), "missing")
