@@ -5,8 +5,9 @@ To record the next release, install exactly its commit in a new environment, wit
 .ci/engines run .venv/bin/python tests/released/write_shop.py ENVIRONMENT/bin/raftyard /tmp/shop
 ENVIRONMENT/bin/python tests/released/record_sample.py /tmp/shop VERSION-COMMIT-shop
 
-Extend the shop first if the release stores something new. Samples are never recorded again: if one gives another
-state, so does the data of users. The states of all samples up to 0.9.0 were computed by 0.9.0 on Python 3.11.
+Do the same with `write_market.py` and the ending `-market`, and extend that script first if the release stores
+something new. Samples are never recorded again: if one gives another state, so does the data of users. The states of
+all samples up to 0.9.0 were computed by 0.9.0 on Python 3.11.
 
 `xz -dc samples/NAME.json.xz` prints a pinned state.
 """

@@ -17,7 +17,7 @@ from raftyard.actors.state.values import commands
 
 MAX_SHOWN_DIFFERENCES = 40
 SHOPS = [name for name in list_samples() if name.endswith("-shop")]
-BANKS = [name for name in list_samples() if name not in SHOPS]
+BANKS = [name for name in list_samples() if not name.endswith(("-shop", "-market"))]
 
 
 def compare_sample(name: str, folder: Path) -> list[str]:

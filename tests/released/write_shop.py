@@ -10,6 +10,7 @@ import json
 import os
 import subprocess
 import sys
+from collections.abc import Callable
 from pathlib import Path
 
 IMAGES = {
@@ -48,24 +49,34 @@ def build_images() -> None:
         subprocess.run(["docker", "build", "--quiet", "--tag", name, "-"], input=dockerfile, text=True, check=True)
 
 
-def deploy(raftyard: str, project: Path, document: dict, exit_code: int = 0) -> None:
+def run_command(raftyard: str, project: Path, *words: str, exit_code: int = 0) -> None:
+    ran = subprocess.run([raftyard, *words], cwd=project, stdin=subprocess.DEVNULL, check=False)
+    assert ran.returncode == exit_code, f"`{words[0]}` in {project.name} ended with {ran.returncode}"
+
+
+def write_project(project: Path, document: dict) -> None:
     project.mkdir(exist_ok=True)
     (project / "compose.yaml").write_text(json.dumps(document))
-    ran = subprocess.run([raftyard, "up", "--yes", "--wait-timeout", "60"], cwd=project, check=False)
-    assert ran.returncode == exit_code, f"`up` of {project.name} ended with {ran.returncode}"
+
+
+def deploy(raftyard: str, project: Path, document: dict, *options: str, exit_code: int = 0) -> None:
+    write_project(project, document)
+    run_command(raftyard, project, "up", "--yes", "--wait-timeout", "60", *options, exit_code=exit_code)
 
 
 def run_shop(raftyard: str, folder: Path) -> None:
+    build_images()
     deploy(raftyard, folder / "shop", describe_shop("shop:1", has_cache=True))
     deploy(raftyard, folder / "blog", describe_blog("shop:1"))
     deploy(raftyard, folder / "shop", describe_shop("shop:2", has_cache=False))
     deploy(raftyard, folder / "shop", describe_shop("shop:bad", has_cache=False), exit_code=1)
     deploy(raftyard, folder / "blog", describe_blog("shop:bad"), exit_code=1)
     for words in (["service", "list"], ["volume", "list"]):
-        subprocess.run([raftyard, *words], cwd=folder, check=True)
+        run_command(raftyard, folder, *words)
 
 
-def main(raftyard: str, folder: Path) -> None:
+def write_data(raftyard: str, folder: Path, use_server: Callable[[str, Path], None], **settings: str) -> None:
+    """Run a server with these further settings while `use_server` works with it, and then back up its data."""
     folder.mkdir()
     os.environ.update(
         DOCKER_HOST=os.environ["RAFTYARD_TEST_DOCKER"],
@@ -74,17 +85,17 @@ def main(raftyard: str, folder: Path) -> None:
         RUNTIME="container",
         NODES="3",
         TOKEN="not-a-secret",
+        **settings,
     )
-    build_images()
     with subprocess.Popen([raftyard, "serve"], cwd=folder, stdout=subprocess.PIPE, text=True) as server:
         try:
             assert any("leads cluster 0" in line for line in server.stdout), "the server did not start"
-            run_shop(raftyard, folder)
+            use_server(raftyard, folder)
         finally:
             server.terminate()
             server.communicate()
-    subprocess.run([raftyard, "backup", "backup.raftyard"], cwd=folder, check=True)
+    run_command(raftyard, folder, "backup", "backup.raftyard")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1], Path(sys.argv[2]).absolute())
+    write_data(sys.argv[1], Path(sys.argv[2]).absolute(), run_shop)
