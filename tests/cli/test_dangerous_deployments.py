@@ -10,6 +10,7 @@ from served_simulation import served_simulation
 from raftyard.actors.errors import InvalidRequest
 from raftyard.actors.projects import loader
 from raftyard.cli.stacks import dangers as questions, deployment
+from raftyard.cli.stacks.commands import preview
 
 pytestmark = pytest.mark.slow
 
@@ -294,12 +295,15 @@ def test_a_stack_only_starts_beside_the_anonymous_volumes_of_compose_if_the_user
         name=name, project="shop", folder="", anonymous_volumes={"/data": "a" * 64}, is_offer="handover" in name
     )
     engine = SimpleNamespace(list_compose_containers=lambda *_: [container], list_volume_names=list)
-    monkeypatch.setattr(deployment, "find_local_engine", lambda _: engine)
+    for module in (deployment, preview):
+        monkeypatch.setattr(module, "find_local_engine", lambda _: engine)
 
+    planned = deploy(served, db("/data"), "--dry-run")
     result = deploy(served, db("/data"), *options, answer=answer)
 
     assert (result.exit_code == 0, bool(served.client.services())) == (is_deployed, is_deployed), result.output
-    assert is_deployed or "raftyard up -p shop" in result.output
+    for output in (planned.output, result.output):
+        assert ("raftyard up -p shop -f compose.yaml" in output) == (not container.is_offer)
 
 
 def test_down_says_which_anonymous_volumes_are_kept(served):

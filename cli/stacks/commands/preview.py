@@ -18,6 +18,7 @@ from ..deployment_request import Deployment
 from ..edit_notes import echo_edited_settings
 from ..file_messages import echo_note
 from ..notes import Notes
+from ..other_names import warn_of_unadopted_volumes
 from ..plan_report import echo_plan
 from ..reading import read_project
 
@@ -25,13 +26,16 @@ from ..reading import read_project
 def preview_deployment(client: Client, deployment: Deployment) -> None:
     """Print the plan. Raises Failed if the deployment would be refused, or Exit if more replicas would wait."""
     sources, name, is_up = deployment.sources, deployment.name, deployment.is_up
-    document, _, binds = read_project(client, deployment, deployed_services(client, name), echo_note, is_preview=True)
+    deployed = deployed_services(client, name)
+    document, _, binds = read_project(client, deployment, deployed, echo_note, is_preview=True)
     engine = find_local_engine(client) if is_up else None
     if is_up:
         document[COMPOSE_LABELS] = {}
         if takeover := find_takeover(client, engine, deployment, document):
             takeover.compare()
             echo_note(f"Docker Compose has containers of {name}; the stack would replace them, and keep their data")
+    elif not deployed and (local_engine := find_local_engine(client)):
+        warn_of_unadopted_volumes(local_engine, sources, name)
     if unknown := list(_list_unplanned(deployment, document)):
         echo_note(f"this preview does not include {', or '.join(unknown)}")
     version = {} if deployment.version is None else {"version": deployment.version}
