@@ -22,6 +22,7 @@ import warnings
 from collections import Counter
 from collections.abc import Generator, Iterator
 from pathlib import Path
+from types import LazyImportType
 from typing import Any
 lazy from traceback import format_exception, walk_tb
 
@@ -41,6 +42,11 @@ _FAILED_BY = pytest.StashKey[BaseException]()
 _CRASHES = pytest.StashKey[dict[int, tuple[str, BaseException]]]()
 _SOMETIMES = pytest.StashKey[dict[str, bool]]()
 _MAX_CRASHES_SHOWN = 3
+
+
+def __dir__() -> list[str]:
+    """Hide the lazy names from pytest, which would import them all in its search for hooks and fixtures."""
+    return [name for name, value in globals().items() if not isinstance(value, LazyImportType)]
 
 
 def pytest_addoption(parser: pytest.Parser, pluginmanager: pytest.PytestPluginManager) -> None:
