@@ -254,7 +254,7 @@ def test_run_takes_the_options_of_compose(client: Client, capfd) -> None:
     run("stop db")
     assert run("run db") == ""
     assert run("run --no-deps web true") == ""
-    assert follow_advice(run("run web true")) == "shop_db starts\n"
+    assert run("run web true") == "shop_db starts\n"
 
 
 def test_a_misspelt_extension_is_pointed_out_every_time(project: Client) -> None:

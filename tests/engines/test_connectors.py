@@ -250,7 +250,7 @@ def test_a_network_without_replicas_at_a_restart_of_the_server_is_connected_agai
 def test_networks_work_on_their_own_host_if_the_connector_cannot_start(
     runtime: DockerRuntime, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(connector_request.sys, "executable", "/usr/bin/no-python")
+    monkeypatch.setattr(connector_request, "machine_python", lambda: "/usr/bin/no-python")
     finds_itself(runtime, "its connector does not start")
 
 
