@@ -24,7 +24,7 @@ class SiteOnHosts(ReleasedSite):
         self._addresses = itertools.cycle([host.address for host in cluster.hosts])
 
     def visit(self) -> str:
-        status, body = request(next(self._addresses), DOMAIN)
+        status, body = request(next(self._addresses), DOMAIN, "/cgi-bin/index.cgi")
         return body if status == "200" else status
 
 
@@ -34,7 +34,10 @@ def test_only_requests_to_a_bad_canary_fail(cluster: SharedCluster, tmp_path: Pa
     site.release("one", replicas=replicas)
     until(lambda: {site.visit() for _ in range(3)} == {"one"}, PATIENCE_S)
 
-    said, answers = site.release("errors", code=1, replicas=replicas, status="500 Broken", monitor_s=60)
+    program = f"echo welcome >index.html && {SERVE}"  # With a broken front page, the canary would get no visitors.
+    said, answers = site.release(
+        "errors", code=1, replicas=replicas, program=program, status="500 Broken", monitor_s=60
+    )
     assert "requests with errors" in said and answers == {"one", "500"}
 
     _, answers = site.release("two", replicas=replicas, program=f"sleep 1 && {SERVE}")
