@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 
 from raftyard.actors.problems.words import some
+from raftyard.projects.server_facts import uses_docker_networks
 lazy from raftyard.actors.responses import ProblemView, RolloutView, ServiceSummary, StackDetail
 
 
@@ -48,6 +49,8 @@ def _describe_kept_replicas(before: ServiceSummary, after: ServiceSummary) -> st
     """Say so if an update has restarted nothing, because users expect that it loads edited files."""
     if not before["running"] or after.get("replica_version") != before.get("replica_version", before["version"]):
         return ""
+    if uses_docker_networks([before]) and not uses_docker_networks([after]):
+        return ""  # The same version has started again, in other networks.
     return f"; it keeps its {'containers' if after.get('runtime') == 'container' else 'replicas'}"
 
 

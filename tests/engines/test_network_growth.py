@@ -116,7 +116,8 @@ def test_an_address_that_docker_user_blocks_is_refused_throughout(new_hosts: lis
         assert [list_replicas(host) for host in new_hosts] == [replicas, [], []]
         assert answers[OWNER, False] == failures
 
-        assert "restart once" in release(DOMAIN, SCALED)
+        output = release(DOMAIN, SCALED)
+        assert "restart once" in output and "keeps its containers" not in output
         assert all(map(list_replicas, new_hosts)) and shop.run(COUNT) == ":2"
         until(lambda: all(is_served(host, 8080, STRANGER) for host in new_hosts), PATIENCE_S)
         assert shop.run("docker run --rm --network shop_default redis:7 redis-cli -h db get visits") == "2"
