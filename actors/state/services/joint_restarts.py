@@ -10,6 +10,7 @@ from ..specs.kept_settings import keep_settings
 from ..specs.port_publishers import StackDefaults
 from ..specs.service import ServiceSpec, has_docker_networks
 from ..tables.cluster_tables import ClusterTables
+from ..tables.resting_slots import cancel_resumes
 from ..tables.services import Service
 from ..values import commands as c
 from ..values.changes import Change
@@ -28,6 +29,7 @@ def leave_docker_networks(
     stack = StackDefaults(network_nodes=(), port_nodes=networking.nodes if networking else ())
     for service in [service for service in services if has_docker_networks(service.spec)]:
         was_running = not service.spec.is_job and stop_replicas(tables, change, service)
+        cancel_resumes(tables, change, service)
         if service.name in command.keeps:
             set_spec(tables, change, service, keep_settings(service.spec, service.spec, stack=stack))
             if was_running:

@@ -31,6 +31,12 @@ def record_stop(tables: ClusterTables, change: Change, service: Service) -> None
     _store(tables, change, service, {slot: replace(last, was_stopped=True) for slot, last in containers.items()})
 
 
+def cancel_resumes(tables: ClusterTables, change: Change, service: Service) -> None:
+    """Note that the stopped containers of a service cannot start again, so that its replicas may start anywhere."""
+    resting = {slot: replace(last, was_stopped=False) for slot, last in service.resting_slots.items()}
+    _store(tables, change, service, resting)
+
+
 def record_ends(tables: ClusterTables, change: Change, service: Service, ended: Tasks) -> None:
     """Keep the containers of replicas that have ended although they should run."""
     created = ended - ended.in_state(TaskState.REJECTED)

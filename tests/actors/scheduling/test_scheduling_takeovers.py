@@ -231,6 +231,18 @@ def test_growing_restarts_everything_once_and_moves_no_port(inactive):
     assert (shop.networks(), shop.tasks("shop_web")) == ({False}, grown)
 
 
+def test_replicas_spread_over_the_hosts_when_they_leave_dockers_networks():
+    shop = Shop()
+    for node in ("n0", "n1", "n2"):
+        shop.do(c.Observe(node=node, runtimes=("container",), volumes=()))
+    shop.deploy({"docker_networks": True}, app={"scale": 3})
+    shop.run()
+    assert shop.nodes("app") == {"n0"}
+    shop.deploy({"docker_networks": False}, app={"scale": 3})
+    shop.run()
+    assert shop.nodes("app") == {"n0", "n1", "n2"}
+
+
 @pytest.mark.parametrize(
     ("top", "keys", "networks"),
     [
