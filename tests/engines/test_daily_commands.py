@@ -107,6 +107,9 @@ def test_the_first_request_after_start_and_restart_gets_the_current_answer(shop:
             shop.run(f"raftyard {command}")
         assert {visit() for _ in range(10)} == {answer}
         assert read_start("db") < read_start("web")
+    started = read_start("web")
+    assert "updated" not in shop.run("raftyard up")  # It may still have to monitor the release of the last secret.
+    assert read_start("web") == started
     assert "is up to date" in shop.run("raftyard up")
 
 
