@@ -55,7 +55,7 @@ def fetch(engine: str, container: str, host: str) -> str:
 
 
 def list_tables() -> str:
-    return subprocess.run(["nft", "list", "tables"], capture_output=True, text=True, check=True).stdout
+    return subprocess.run(["nft", "list", "tables", "inet"], capture_output=True, text=True, check=True).stdout
 
 
 def test_a_network_closes_and_opens_around_the_containers_in_it(containers: DockerRuntime) -> None:
