@@ -66,8 +66,10 @@ def test_an_import_is_finished_and_no_second_server_starts(raftyard, tmp_path, k
         assert project.run(running) == first
         project.run("raftyard scale ledger_db=1 --wait")
 
+        read_start = f"docker inspect --format '{{{{.State.StartedAt}}}}' {first}"
+        started = project.run(read_start)
         project.run(f"docker exec {first} touch /tmp/hangs")
-        until(lambda: project.run(running) not in ("", first), 60)
+        until(lambda: project.run(read_start) != started, 60)
 
 
 @pytest.mark.parametrize("raftyard", ["docker"], indirect=True)
