@@ -171,7 +171,7 @@ def test_without_room_the_volume_itself_is_uploaded(volume: Volume, disk: Path, 
 
     assert re.fullmatch(r"it needs \d+ MiB of free disk space, and there are [23]\d\d MiB", made.no_copy_reason)
     assert volume.read_backup(made.id) == describe_tree(volume.data)
-    assert not [*disk.iterdir()]
+    assert [path.name for path in disk.iterdir()] == ["backup_trees"]
 
 
 def test_a_volume_without_a_database_is_never_paused_for_its_upload(volume: Volume) -> None:
