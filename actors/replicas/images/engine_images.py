@@ -10,6 +10,7 @@ from ...messages.uploads import OpenUpload, SurveyImage, UploadPart
 from ...other_hosts.host_table import HostTable
 from ...runtimes.interface import DesiredReplica, Kind, Runtime, RuntimeImages
 from ...runtimes.simulated.runtime import SimulatedEngine
+from ...state.specs.volumes import is_anonymous, slot_with
 from ...state.values.registry_logins import RegistryLogin
 from ...system import Context, Terminated
 from ..engine_messages import CallResult, CheckLogin, KnownLogins, RunReplicas, engine_actor
@@ -177,6 +178,16 @@ class EngineImages:
     def with_volumes(self, cluster: str) -> tuple[tuple[tuple[str, int], tuple[str, ...]], ...]:
         """List (service, version) of the replicas whose image is known, each with the volumes that it declares."""
         return tuple([(key[1:], paths) for key, paths in self.sources.with_volumes.items() if key[0] == cluster])
+
+    def forget_volume(self, cluster: str, volume: str) -> None:
+        """List the volumes of a service again, if this deleted volume was one of its anonymous ones. A database may
+        only have kept it from an earlier image, and then gets no new one."""
+        if not is_anonymous(volume):
+            return
+        for replica in {replica.service_version: replica for replica in self._replicas()}.values():
+            is_owner = replica.key.cluster == cluster and slot_with(volume)[0] == replica.service
+            if is_owner and self.sources.with_volumes.get(replica.service_version):
+                self.sources.list_volumes(replica, self.keeper.on_this_machine(replica).image)
 
     def _replicas(self) -> list[DesiredReplica]:
         return [*self._table.wanted.values(), *self._table.upcoming(), *self._table.spares()]

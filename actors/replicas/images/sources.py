@@ -108,17 +108,27 @@ class ImageSources:
     def _finish(self, replica: DesiredReplica, done: Done, result: CallResult[str]) -> None:
         """Pass the result on, after finding out whether the image declares volumes."""
 
-        def known(more: CallResult[tuple[str, ...]]) -> None:
-            if not more.problem:
-                self.with_volumes[replica.key.cluster, replica.service, replica.version] = more.value
+        def listed(more: CallResult[tuple[str, ...]]) -> None:
             done(msgspec.structs.replace(result, problem=more.problem, reason=more.reason))
-            self._refresh()
 
         if result.problem:
             done(result)
             self._refresh()
         else:
-            self._calls.run(RuntimeImages.list_volumes, replica, result.value, lane="image", then=known)
+            self.list_volumes(replica, result.value, then=listed)
+
+    def list_volumes(
+        self, replica: DesiredReplica, image: str, then: Callable[[CallResult[tuple[str, ...]]], None] = lambda _: None
+    ) -> None:
+        """Find out which volumes the replicas of a version get without mounting them."""
+
+        def store(result: CallResult[tuple[str, ...]]) -> None:
+            if not result.problem:
+                self.with_volumes[replica.service_version] = result.value
+            then(result)
+            self._refresh()
+
+        self._calls.run(RuntimeImages.list_volumes, replica, image, lane="image", then=store)
 
     def look_up(self, spec: ServiceSpec, pinned: str, cluster: str, done: Done) -> None:
         """Find out which image a service's image name now refers to. An image that no registry has may have been

@@ -31,7 +31,8 @@ from .storage import EngineStorage
 
 
 class EngineVolumes:
-    """The part of an Engine that manages volumes. A new message about volumes needs only a case in `receive`."""
+    """The part of an Engine that manages volumes. A new message about volumes needs only a case in `receive`.
+    `after_removal` is called with the cluster and the name of each volume that a user has removed."""
 
     def __init__(
         self,
@@ -42,6 +43,7 @@ class EngineVolumes:
         calls: RuntimeCalls,
         refresh: Callable[[], None],
         report: Callable[[], None],
+        after_removal: Callable[[str, str], None],
     ) -> None:
         def now_ns() -> int:
             return context.now_ns()  # The bound method would not follow a scenario that makes the clock wrong.
@@ -50,6 +52,7 @@ class EngineVolumes:
         self._table = table
         self._calls = calls
         self._refresh = refresh
+        self._after_removal = after_removal
         self.storage = EngineStorage(calls, now_ns, report)
         self._copies = VolumeCopies(kind, runtime, context)
         self._backups = BackupJobs(calls, self.storage)
@@ -128,6 +131,7 @@ class EngineVolumes:
             self._context.send(request.reply_to, message)
 
         def done(problem: str) -> None:
+            self._after_removal(request.cluster, request.volume)
             self._refresh()
             answer(problem)
 
