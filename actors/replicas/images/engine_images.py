@@ -184,9 +184,10 @@ class EngineImages:
         only have kept it from an earlier image, and then gets no new one."""
         if not is_anonymous(volume):
             return
-        for replica in {replica.service_version: replica for replica in self._replicas()}.values():
-            is_owner = replica.key.cluster == cluster and slot_with(volume)[0] == replica.service
-            if is_owner and self.sources.with_volumes.get(replica.service_version):
+        service, _ = slot_with(volume)
+        by_version = {replica.service_version: replica for replica in self._replicas()}
+        for version, replica in by_version.items():
+            if (replica.key.cluster, replica.service) == (cluster, service) and self.sources.with_volumes.get(version):
                 self.sources.list_volumes(replica, self.keeper.on_this_machine(replica).image)
 
     def _replicas(self) -> list[DesiredReplica]:
