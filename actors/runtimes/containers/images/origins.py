@@ -40,10 +40,13 @@ def was_pulled(api: EngineApi, reference: str, image: dict[str, Any]) -> bool:
 def read_tag_time_ms(api: EngineApi, image: dict[str, Any]) -> int:
     """Return when an image was last built or tagged, or 0. Only Docker's classic store reports this reliably: in the
     containerd store, pulls and our own holds also update the time."""
+    return 0 if api.has_containerd_store else int(read_last_tag_s(image) * 1_000)
+
+
+def read_last_tag_s(image: dict[str, Any]) -> float:
+    """Return when the engine last gave an image a name, for whatever reason, or 0."""
     time = (image.get("Metadata") or {}).get("LastTagTime")
-    if not time or api.has_containerd_store:
-        return 0
-    return max(0, int(datetime.fromisoformat(time).timestamp() * 1_000))  # "Never" is in the year 1.
+    return max(0.0, datetime.fromisoformat(time).timestamp()) if time else 0.0  # "Never" is in the year 1.
 
 
 def _inspect_fully(api: EngineApi, image: dict[str, Any]) -> dict[str, Any]:

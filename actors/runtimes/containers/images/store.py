@@ -42,7 +42,7 @@ from .names import (
     tags_of,
     with_tag,
 )
-from .origins import is_made_here, read_tag_time_ms
+from .origins import is_made_here, read_last_tag_s, read_tag_time_ms
 from .records import ImageRecords
 from .registry_access import check_login
 from .upload_archives import Descriptor, UploadArchive, find_stored_layers
@@ -131,8 +131,17 @@ class Images:
         interval_s = spec.engine_options.pull_interval_s
         if not interval_s or image is None or "sha256:" in reference:
             return False
-        is_recent = 0 <= time.time() - self._records.pulled_s(reference) < interval_s
+        pulled_s = self._find_pull_time_s(reference, image)
+        is_recent = 0 <= time.time() - pulled_s < interval_s
         return not is_recent and "@" in self._name_to_pin(reference, image)
+
+    def _find_pull_time_s(self, reference: str, image: dict[str, Any]) -> float:
+        """Return when an image was last pulled, or 0. Until we have pulled it, the time of its tag counts, as in
+        Compose. That time is recorded, because each hold would renew it."""
+        pulled_s = self._records.pulled_s(reference)
+        if not pulled_s and (pulled_s := read_last_tag_s(image)):
+            self._records.set_pulled(reference, pulled_s)
+        return pulled_s
 
     def _name_to_pin(self, reference: str, image: dict[str, Any], *, is_marked: bool = False) -> str:
         """Return the digest of an image that is here, or its ID if no registry has that digest."""

@@ -8,6 +8,7 @@ import pytest
 from image_store import KINDS, ImageStore, Registry, digest
 
 from raftyard.actors.runtimes.containers.client.api import EngineFailure
+from raftyard.actors.runtimes.containers.images import store
 from raftyard.actors.runtimes.containers.images.names import build_mark
 from raftyard.actors.runtimes.containers.images.store import Images
 from raftyard.actors.runtimes.interface import EngineRefused, WantedImage
@@ -370,6 +371,19 @@ def test_a_pull_interval_replaces_an_image_of_unknown_age(machine: Machine, regi
     registry.images[APP] = "two"
 
     assert machine.pin(APP, engine_options=DAILY).endswith(digest("two"))
+
+
+def test_a_pull_interval_begins_at_the_first_tag_time_that_was_seen(
+    machine: Machine, registry: Registry, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first = machine.pin(APP)
+    registry.images[APP] = "two"
+    monkeypatch.setattr(store, "read_last_tag_s", lambda _: time.time())  # as if each hold renewed it
+    assert machine.newest(first, engine_options=DAILY) == first
+
+    tomorrow_s = time.time() + 86_401
+    monkeypatch.setattr(time, "time", lambda: tomorrow_s)
+    assert machine.newest(first, engine_options=DAILY).endswith(digest("two"))
 
 
 def test_a_pull_interval_keeps_an_image_that_was_made_here(tmp_path: Path, registry: Registry) -> None:
