@@ -171,8 +171,9 @@ class EffectsArePlanned(PromiseChecker):
         self._plans.close()
 
     def _check_data(self) -> None:
-        """A successful release has left data behind if none of its replicas uses it."""
-        running = {container.key for container in self.world.containers}
+        """A successful release has left data behind if none of its replicas uses it. One-off commands only borrow
+        volumes."""
+        running = {container.key for container in self.world.containers if container.role}
         uses = [use for use in self.world.list_uses() if use.wanted.key in running]
         before, self._data = self._data, {(role_of(use.wanted.service), use.name) for use in uses}
         changes = self._plans.changes
