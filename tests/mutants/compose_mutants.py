@@ -3,6 +3,7 @@
 from noticing import Mutant, Simulation, load_tests
 
 kept = load_tests("test_like_compose")
+stopped = load_tests("test_stopped_containers")
 stories = load_tests("test_kept_campaign")
 NAMES = Simulation("stories of names", stories.test_containers_have_their_names_after_updates_and_faults, range(20))
 
@@ -32,10 +33,16 @@ KEPT_CONTAINERS: dict[str, Mutant] = {
         "",
         kept.test_members_of_a_database_with_standbys_always_get_new_containers,
     ),
-    "does not tell a host that its container is superseded": (
+    "does not tell a host that its container may start again": (
         "tell_hosts",
         "tables.nodes.among(tables.nodes.is_real)",
         "()",
-        kept.test_a_container_that_is_superseded_is_removed,
+        kept.test_a_stopped_container_stays_stopped_until_either_program_starts_it,
+    ),
+    "does not tell a host which ended containers it keeps": (
+        "_store",
+        "tables.nodes.with_engine(*engines)",
+        "()",
+        stopped.test_what_has_finished_keeps_its_container_until_the_stack_is_removed,
     ),
 }

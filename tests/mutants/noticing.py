@@ -56,7 +56,9 @@ def notice(check: Check, seeds: Sequence[int] = ()) -> int | None:
     for count, seed in enumerate((seeds or check.seeds) if isinstance(check, Simulation) else (0,), 1):
         try:
             plays(seed)
-        except Exception, pytest.fail.Exception:
+        except (Exception, pytest.fail.Exception) as error:
+            if "from pytest-timeout" in str(error):  # The time is up, and nothing has been noticed.
+                raise
             return count
     return None
 

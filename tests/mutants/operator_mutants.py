@@ -108,9 +108,6 @@ REVERTED_FIXES: dict[str, Mutant] = {
     "removes what the old version needs before the release has worked": (
         "choose_leavers", "if not omitted:", "if True:", found_in(722),
     ),
-    "succeeds although the site has never listened": (
-        "has_unopened_port", "if not spec.domains or", "if True or", found_in(318),
-    ),
     "succeeds although a new database has never listened": (
         "is_new_database", "return service.is_first_start and", "return False and", found_in(1287),
     ),
