@@ -66,6 +66,14 @@ def test_a_shop_has_data_in_its_volumes_and_was_rolled_back(name: str) -> None:
 
 
 @pytest.mark.slow
+def test_the_market_is_stored_both_as_commands_and_as_a_snapshot() -> None:
+    pinned = read_pinned("0.10.0-6d6d179a-market")
+
+    assert not pinned["backup"]["0"].get("snapshot")
+    assert pinned["data"]["0"]["snapshot"]["index"] > max(map(int, pinned["backup"]["0"]["entries"]))
+
+
+@pytest.mark.slow
 def test_a_replay_under_the_newest_rules_is_noticed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     apply = ClusterState.apply
 

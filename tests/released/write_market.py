@@ -7,8 +7,9 @@ new facts too. Three facts are out of reach: `ExtendRemovals` is only written af
 `Snapshot.is_unpaused` needs a host that cannot make a local copy, and `Snapshot.is_cut` needs `restic repair`, which
 Debian 12 lacks.
 
-The market ends shortly before the server's first snapshot (`actors/member/snapshot_policy.py`). A replay skips the
-commands that a snapshot covers, so further stacks may need a sample of their own.
+A replay skips the commands that a snapshot covers. So the backup is made shortly before the server's first snapshot
+(`actors/member/snapshot_policy.py`), and further stacks may need a sample of their own. The server then continues until
+the data has the same facts in a snapshot.
 """
 
 import socket
@@ -16,7 +17,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from write_shop import deploy, run_command, write_data, write_project
+from write_shop import deploy, run_command, run_server, write_data, write_project
 
 IDLE = {"image": "busybox:1", "command": "sleep 1d", "restart": "always", "stop_signal": "SIGKILL"}
 SITE = IDLE | {"command": ["sh", "-c", "echo open >/tmp/index.html; exec httpd -f -p 80 -h /tmp"]}
@@ -188,5 +189,14 @@ def run_market(raftyard: str, folder: Path) -> None:
     hold_release(raftyard, folder / "ledger")
 
 
+def cause_snapshot(raftyard: str, folder: Path) -> None:
+    project = folder / "drum"
+    deploy(raftyard, project, {"services": {"beat": IDLE}})
+    for _ in range(10):
+        run_command(raftyard, project, "restart")
+
+
 if __name__ == "__main__":
-    write_data(sys.argv[1], Path(sys.argv[2]).absolute(), run_market, ALLOW_PRIVILEGED="1")
+    command, market = sys.argv[1], Path(sys.argv[2]).absolute()
+    write_data(command, market, run_market, ALLOW_PRIVILEGED="1")
+    run_server(command, market, cause_snapshot, ALLOW_PRIVILEGED="1")

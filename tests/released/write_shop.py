@@ -75,9 +75,8 @@ def run_shop(raftyard: str, folder: Path) -> None:
         run_command(raftyard, folder, *words)
 
 
-def write_data(raftyard: str, folder: Path, use_server: Callable[[str, Path], None], **settings: str) -> None:
-    """Run a server with these further settings while `use_server` works with it, and then back up its data."""
-    folder.mkdir()
+def run_server(raftyard: str, folder: Path, use_server: Callable[[str, Path], None], **settings: str) -> None:
+    """Run a server with these further settings while `use_server` works with it."""
     os.environ.update(
         DOCKER_HOST=os.environ["RAFTYARD_TEST_DOCKER"],
         DOCKER_BUILDKIT="0",
@@ -94,6 +93,12 @@ def write_data(raftyard: str, folder: Path, use_server: Callable[[str, Path], No
         finally:
             server.terminate()
             server.communicate()
+
+
+def write_data(raftyard: str, folder: Path, use_server: Callable[[str, Path], None], **settings: str) -> None:
+    """Work with a new server, and then back up its data."""
+    folder.mkdir()
+    run_server(raftyard, folder, use_server, **settings)
     run_command(raftyard, folder, "backup", "backup.raftyard")
 
 
