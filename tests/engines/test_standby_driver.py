@@ -510,6 +510,16 @@ def test_a_mistake_in_a_configuration_file_does_not_stop_the_primary(arbiter: Ar
 
 
 @pytest.mark.release("standby-driver")
+def test_one_failure_of_the_entrypoint_does_not_end_a_member(arbiter: Arbiter) -> None:
+    standby = arbiter.others()[0]
+    standby.sh("""sed -i '1a ! rm /tmp/fail 2>/dev/null || exit 1' "$(command -v docker-entrypoint.sh)" """)
+    standby.sh('touch /tmp/fail && kill -s QUIT "$(head -n 1 "$PGDATA/postmaster.pid")"')
+    until(lambda: standby.sh("test -e /tmp/fail || echo failed"))
+    arbiter.follow(standby)
+    assert standby.try_sql(ROWS) == "1"
+
+
+@pytest.mark.release("standby-driver")
 def test_tablespaces_reach_the_standbys_and_their_copies(arbiter: Arbiter) -> None:
     primary, replaced = arbiter.primary, arbiter.others()[0]
     for name, place in (("inside", f"{primary.container.image.volume}/my space"), ("outside", "/tmp/space")):

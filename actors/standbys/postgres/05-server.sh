@@ -116,7 +116,8 @@ raise_limits() {
     for name in max_connections max_worker_processes max_wal_senders max_prepared_xacts max_locks_per_xact; do
         recorded=$(control_data "$PGDATA" "$name setting")
         name=$(echo $name | sed s/_xact/_transaction/)
-        patiently "$@" -C "$name" >$RUN/setting ||
+        # The image's entrypoint changes the owner of all files in $RUN, and fails if an order is renamed meanwhile.
+        patiently "$@" -C "$name" >$RUN/setting || patiently "$@" -C "$name" >$RUN/setting ||
             give_up "PostgreSQL rejects its settings; correct what it names above"
         [ "${recorded:-0}" -le "$(tail -n 1 $RUN/setting)" ] || limits="$limits -c $name=$recorded"
     done
